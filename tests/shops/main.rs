@@ -5,6 +5,7 @@
 //! - `oms_order 101 status 4`: table, primary key, column and new value. `now` is the time of the close, and a `+` before
 //!   the key stands for a new row
 
+mod bulk_updates;
 mod checks;
 mod closes;
 mod demo;

@@ -88,12 +88,13 @@ impl Shop {
 
     /// Waits until a transaction waits for a row that another one has locked.
     pub(crate) async fn until_a_transaction_waits(&self) {
-        let mut connection = self.connect(self.name).await;
-        eventually("a transaction waits", async || {
-            let waits = sqlx::raw_sql("show global status like 'Innodb_row_lock_current_waits'");
-            text(&waits.fetch_one(&mut connection).await.unwrap(), 1).is_some_and(|count| count != "0")
-        })
-        .await;
+        eventually("a transaction waits", async || self.status("Innodb_row_lock_current_waits").await > 0).await;
+    }
+
+    /// Returns a counter of the server.
+    pub(crate) async fn status(&self, name: &str) -> u64 {
+        let status = sqlx::raw_sql(AssertSqlSafe(format!("show global status like '{name}'")));
+        text(&status.fetch_one(&mut self.connect(self.name).await).await.unwrap(), 1).unwrap().parse().unwrap()
     }
 
     /// Returns the first column of a query.

@@ -19,7 +19,7 @@ use crate::terms::{missing_reply, remote_order, reply_to, reply_to_close, reply_
 use crate::unclear_orders::UnclearOrders;
 
 /// Maximum number of orders that are closed before their closes are recorded, if the shop does not remember them.
-const CLOSES_MAX: usize = 1024;
+const CLOSES_MAX: usize = 2048;
 
 /// Order book for orders that a shop has. The shop reports the state of an order, and closes it together with its stock.
 /// Overdue keeps everything about payments itself, in a row per order in the [`RemoteOrderTable`].

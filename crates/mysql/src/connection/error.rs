@@ -37,7 +37,7 @@ pub(crate) struct Blame {
     pub(crate) orders: Vec<OrderId>,
     /// Row that another transaction holds: the line of the statement, and the values in its condition.
     pub(crate) held_row: Option<(usize, Vec<String>)>,
-    /// True if the transaction was not allowed to wait for that row.
+    /// True if the transaction begins again at once: it was not allowed to wait for that row, or a bulk update failed.
     pub(crate) is_conflict: bool,
     /// True if the connection failed during the commit, so that the transaction may have taken effect.
     pub(crate) is_uncertain: bool,

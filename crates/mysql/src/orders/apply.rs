@@ -7,15 +7,20 @@ use super::columns::Columns;
 use super::held_rows::{HeldRows, blame, check_held_rows};
 use super::load::{of_orders, padded, rows_of};
 use super::prefetch::PrefetchedRows;
-use super::row_locks::{Locking, without_waiting};
+use super::row_locks::Locking;
 use super::values::{ORDER_ID, Values, sorted};
 use crate::connection::{ShopError, ShopFault};
 use crate::file::{Change, Settlement, ShopFile};
-use crate::statement::{Query, Statement};
+use crate::statement::Statement;
 use crate::value::{Row, Value};
 
 /// Runs the statements of a close.
 pub(crate) trait ChangeRunner {
+    /// Returns the way in which the statements lock rows.
+    fn locking(&self) -> Locking<'_> {
+        Locking::InTurn
+    }
+
     /// Notes how many rows the query of a step has returned.
     fn note_rows(&mut self, query: &Statement, count: usize) {
         let _ = (query, count);
@@ -30,17 +35,17 @@ pub(crate) trait ChangeRunner {
         values: &Values<'_>,
     ) -> Result<Option<u64>, ShopError>;
 
-    /// Runs a statement for each of these rows. The error has the position of the row at fault.
+    /// Runs a statement for each of these rows. The error has the position of the row at fault, if that is known.
     async fn run_all(
         &mut self,
         connection: &mut MySqlConnection,
         change: &Change,
         orders: &[Value],
         rows: &[&Row],
-    ) -> Result<(), (usize, ShopError)> {
+    ) -> Result<(), (Option<usize>, ShopError)> {
         for (position, row) in rows.iter().enumerate() {
             let values = Values { orders, row: Some(row) };
-            self.run(connection, change, &values).await.map_err(|error| (position, error))?;
+            self.run(connection, change, &values).await.map_err(|error| (Some(position), error))?;
         }
         Ok(())
     }
@@ -54,12 +59,11 @@ pub(crate) struct Deed<'a> {
     pub(crate) payment: Option<&'a Row>,
     /// Rows that were read before the transaction.
     pub(super) prefetched: Option<&'a PrefetchedRows>,
-    pub(super) locking: Locking<'a>,
 }
 
 impl<'a> Deed<'a> {
     pub(crate) fn new(settlement: &'a Settlement, payment: Option<&'a Row>) -> Self {
-        Self { settlement, payment, prefetched: None, locking: Locking::InTurn }
+        Self { settlement, payment, prefetched: None }
     }
 }
 
@@ -75,7 +79,7 @@ pub(crate) async fn apply(
     held_rows: &HeldRows,
     runner: &mut impl ChangeRunner,
 ) -> Result<(), ShopError> {
-    let Deed { settlement, payment, prefetched, locking } = deed;
+    let Deed { settlement, payment, prefetched } = deed;
     let orders: Vec<Value> = ids.iter().filter_map(|id| columns.id(id)).collect();
     let padded = padded(orders.clone());
     let mut rows_by_step = Vec::with_capacity(settlement.steps.len());
@@ -97,7 +101,7 @@ pub(crate) async fn apply(
     }
     let now = Instant::now();
     check_held_rows(connection, file, &settlement.steps, &rows_by_step, held_rows, now).await?;
-    locking.lock_rows(connection, file, &settlement.steps, &rows_by_step, held_rows).await?;
+    runner.locking().lock_rows(connection, file, &settlement.steps, &rows_by_step, held_rows).await?;
     let matched = runner.run(connection, &settlement.set, &Values { orders: &padded, row: payment }).await?;
     let place = file.place(settlement.set.statement.line);
     check_all_matched(&place, matched, ids.len())?;
@@ -105,7 +109,10 @@ pub(crate) async fn apply(
         for change in &step.changes {
             let sorted = sorted(rows, change);
             let changed = runner.run_all(connection, change, &padded, &sorted).await;
-            changed.map_err(|(position, error)| blame(error, change, sorted[position], rows, held_rows, now))?;
+            changed.map_err(|(position, error)| match position {
+                Some(position) => blame(error, change, sorted[position], rows, held_rows, now),
+                None => error,
+            })?;
         }
     }
     if matched.is_none() {
@@ -138,63 +145,5 @@ fn check_all_matched(place: &str, matched: Option<u64>, orders: usize) -> Result
             Err(ShopError::new(ShopFault::Refused, text))
         }
         _ => Ok(()),
-    }
-}
-
-/// Runs statements, and fails if one that must match a row matches none.
-pub(super) struct Runner<'a> {
-    pub(super) file: &'a ShopFile,
-    pub(super) locking: Locking<'a>,
-}
-
-impl ChangeRunner for Runner<'_> {
-    async fn run(
-        &mut self,
-        connection: &mut MySqlConnection,
-        change: &Change,
-        values: &Values<'_>,
-    ) -> Result<Option<u64>, ShopError> {
-        let place = self.file.place(change.statement.line);
-        let query = change.query(values, &place)?;
-        match query.execute(connection).await {
-            Ok((matched, _)) => change.check_matched(matched, &query, &place).map(|()| Some(matched)),
-            Err(error) => Err(fault_of(connection, &query, error.into()).await.within(&place)),
-        }
-    }
-
-    async fn run_all(
-        &mut self,
-        connection: &mut MySqlConnection,
-        change: &Change,
-        orders: &[Value],
-        rows: &[&Row],
-    ) -> Result<(), (usize, ShopError)> {
-        let place = self.file.place(change.statement.line);
-        let query = |(position, row): (usize, &&Row)| {
-            change.query(&Values { orders, row: Some(row) }, &place).map_err(|error| (position, error))
-        };
-        let queries: Vec<Query> = rows.iter().enumerate().map(query).collect::<Result<_, _>>()?;
-        let (matched, error) =
-            Query::execute_all(&queries, self.locking.prefix().unwrap_or_default(), connection).await;
-        for (position, (matched, query)) in matched.iter().zip(&queries).enumerate() {
-            change.check_matched(*matched, query, &place).map_err(|error| (position, error))?;
-        }
-        let Some(error) = error else { return Ok(()) };
-        // The connection may fail after the last result.
-        let position = matched.len().min(queries.len() - 1);
-        let error = fault_of(connection, &queries[position], error.into()).await.within(&place);
-        Err((position, if self.locking.prefix().is_some() { without_waiting(error) } else { error }))
-    }
-}
-
-/// Returns the failure of a statement that changes rows. A missing column or right concerns all orders, unless a trigger
-/// needs it: triggers may do that for single orders, and do not run if the statement is only explained.
-async fn fault_of(connection: &mut MySqlConnection, query: &Query, error: ShopError) -> ShopError {
-    if error.fault != ShopFault::Misconfigured {
-        return error;
-    }
-    match query.explained().rows(connection).await {
-        Ok(_) => ShopError { fault: ShopFault::Refused, ..error },
-        Err(_) => error,
     }
 }

@@ -6,13 +6,15 @@ use sqlx::Connection as _;
 use sqlx::mysql::MySqlConnection;
 use time::OffsetDateTime;
 
-use super::apply::{Deed, Runner, apply};
+use super::apply::{Deed, apply};
+use super::bulk_updates::BulkUpdates;
 use super::columns::Columns;
 use super::database::ShopDatabase;
 use super::groups::Group;
 use super::load::{padded, read, rows_of};
 use super::prefetch::{Prefetch, PrefetchedRows};
 use super::row_locks::Locking;
+use super::runner::Runner;
 use super::shop_order::LoadedShopOrder;
 use super::turns::Turns;
 use crate::connection::{Blame, ShopError, ShopFault};
@@ -139,9 +141,13 @@ impl ShopDatabase {
                     CONFLICTS_MAX => Locking::InTurn,
                     _ => Locking::Once { awaited: awaited.as_ref(), is_mariadb },
                 };
+                let steps = &self.file.close.steps;
+                let bulk_updates = self.bulk_updates.get_or_try_init(|| BulkUpdates::read(connection, steps)).await?;
+                let bulk_updates = (conflicts == 0).then_some(bulk_updates);
+                let runner = Runner { file: &self.file, locking, bulk_updates };
                 let has_turn = self.turns.next_shared(connection).await;
                 let mut transaction = connection.begin().await?;
-                let closed = match self.close_locked(&mut transaction, columns, part, prefetched, locking).await {
+                let closed = match self.close_locked(&mut transaction, columns, part, prefetched, runner).await {
                     Ok(closed) => {
                         transaction.commit().await.map_err(ShopError::of_commit)?;
                         Ok(closed)
@@ -192,7 +198,7 @@ impl ShopDatabase {
         columns: &Columns,
         part: &Part<'_>,
         prefetched: Option<&PrefetchedRows>,
-        locking: Locking<'_>,
+        mut runner: Runner<'_>,
     ) -> Result<((OffsetDateTime, Instant), Vec<OrderId>), ShopError> {
         let (now, ready) = lock(transaction, &self.file, columns, part).await?;
         let time = (now, Instant::now());
@@ -201,8 +207,7 @@ impl ShopDatabase {
                 Some(rows) if rows.is_current(transaction, &self.file, columns, &ready).await? => Some(rows),
                 _ => None,
             };
-            let deed = Deed { prefetched, locking, ..Deed::new(&self.file.close, None) };
-            let mut runner = Runner { file: &self.file, locking };
+            let deed = Deed { prefetched, ..Deed::new(&self.file.close, None) };
             apply(transaction, &self.file, columns, deed, &ready, &self.held_rows, &mut runner).await?;
         }
         Ok((time, ready))

@@ -5,6 +5,7 @@ use sqlx::Connection as _;
 use time::OffsetDateTime;
 use tokio::sync::OnceCell;
 
+use super::bulk_updates::BulkUpdates;
 use super::columns::Columns;
 use super::held_rows::HeldRows;
 use super::load::{now, read};
@@ -20,6 +21,7 @@ pub struct ShopDatabase {
     database: String,
     pub(crate) connections: Connections,
     pub(crate) columns: OnceCell<Columns>,
+    pub(super) bulk_updates: OnceCell<BulkUpdates>,
     pub(super) held_rows: HeldRows,
     pub(super) turns: Turns,
 }
@@ -43,6 +45,7 @@ impl ShopDatabase {
             database: url.database,
             connections,
             columns: OnceCell::new(),
+            bulk_updates: OnceCell::new(),
             held_rows: HeldRows::default(),
             turns: Turns::default(),
         })

@@ -1,6 +1,7 @@
 //! Orders in the shop's tables: loading and closing them. Begin with [`ShopDatabase`].
 
 mod apply;
+mod bulk_updates;
 mod close;
 mod columns;
 mod database;
@@ -10,6 +11,7 @@ mod load;
 mod payment;
 mod prefetch;
 mod row_locks;
+mod runner;
 mod shop_order;
 mod turns;
 mod values;

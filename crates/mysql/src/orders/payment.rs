@@ -3,10 +3,12 @@ use sqlx::Connection as _;
 use sqlx::mysql::MySqlConnection;
 use time::{OffsetDateTime, PrimitiveDateTime, UtcOffset};
 
-use super::apply::{Deed, Runner, apply};
+use super::apply::{Deed, apply};
 use super::columns::Columns;
 use super::database::ShopDatabase;
 use super::load::{read, rows_of};
+use super::row_locks::Locking;
+use super::runner::Runner;
 use super::shop_order::ShopTrade;
 use super::values::ORDER_ID;
 use crate::connection::{ShopError, ShopFault};
@@ -50,7 +52,7 @@ impl ShopDatabase {
                 if !ids.is_empty() {
                     let values = payment.values(&mut transaction, columns).await?;
                     let deed = Deed::new(settlement, Some(&values));
-                    let mut runner = Runner { file: &self.file, locking: deed.locking };
+                    let mut runner = Runner { file: &self.file, locking: Locking::InTurn, bulk_updates: None };
                     apply(&mut transaction, &self.file, columns, deed, &ids, &self.held_rows, &mut runner).await?;
                 }
                 transaction.commit().await.map_err(ShopError::of_commit)

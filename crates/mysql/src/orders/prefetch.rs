@@ -34,7 +34,7 @@ pub(super) struct PrefetchedRows {
 }
 
 /// Maximum number of orders whose rows are read at once.
-const ORDERS_MAX: usize = 1024;
+const ORDERS_MAX: usize = 2048;
 
 /// Time after which rows are read again. Staff may change the lines of an order without a change of its own row.
 const AGE_MAX: Duration = Duration::from_secs(2);

@@ -14,7 +14,7 @@ use crate::value::Row;
 /// another. If a close held that one and waited as well, the server would end one of the two transactions: that of the
 /// customer, which has changed less.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Locking<'a> {
+pub(crate) enum Locking<'a> {
     /// Each statement waits for its row.
     InTurn,
     /// The transaction waits for this row only, before it changes any.

@@ -1,5 +1,6 @@
 //! SQL statements of a shop file: their parameters, and the tables that they use.
 
+mod keyed_update;
 mod plan;
 mod query;
 mod tables;
@@ -7,6 +8,7 @@ mod tokens;
 
 use std::ops::Range;
 
+pub(crate) use self::keyed_update::KeyedUpdate;
 pub(crate) use self::plan::{FullRead, full_reads};
 pub(crate) use self::query::Query;
 pub(crate) use self::tables::TableUse;

@@ -1,0 +1,84 @@
+//! One statement for all rows that get the same change. The server needs a fifth of the time of single statements, and
+//! customers wait that much less for their SKUs.
+
+use std::collections::{BTreeMap, HashMap};
+
+use sqlx::mysql::MySqlConnection;
+
+use super::values::Values;
+use crate::connection::ShopError;
+use crate::file::{Change, Step};
+use crate::statement::{KeyedUpdate, Query};
+use crate::value::{Row, Value};
+
+/// Changes of a close that choose their row by an integer primary key, by their text. Each key then matches one row at
+/// most, so the number of matched rows shows whether one is missing.
+#[derive(Debug)]
+pub(super) struct BulkUpdates(HashMap<String, KeyedUpdate>);
+
+/// Statement for several rows.
+pub(super) struct BulkUpdate {
+    pub(super) query: Query,
+    pub(super) rows: usize,
+}
+
+/// Maximum number of keys in a statement.
+const KEYS_MAX: usize = 128;
+
+impl BulkUpdates {
+    /// Finds such changes among these steps.
+    pub(super) async fn read(connection: &mut MySqlConnection, steps: &[Step]) -> Result<Self, ShopError> {
+        let mut updates = HashMap::new();
+        for change in steps.iter().flat_map(|step| &step.changes) {
+            if let Some(update) = KeyedUpdate::of(&change.statement)
+                && has_integer_primary_key(connection, &update).await?
+            {
+                updates.insert(change.statement.text.clone(), update);
+            }
+        }
+        Ok(Self(updates))
+    }
+
+    /// Returns statements with the effect that the change has for each of these rows, or `None` if there are not fewer
+    /// of them than rows. A key that comes twice is changed twice, in the order of its rows.
+    pub(super) fn of(&self, change: &Change, rows: &[&Row]) -> Option<Vec<BulkUpdate>> {
+        let update = self.0.get(&change.statement.text)?;
+        let mut rounds: HashMap<i64, usize> = HashMap::new();
+        let mut groups = BTreeMap::new();
+        for &row in rows {
+            let values = Values { orders: &[], row: Some(row) };
+            let &[Value::Int(key)] = values.get(&update.parameter)? else { return None };
+            // Single statements report a null.
+            let literal = |name| values.get(name)?.first().filter(|value| **value != Value::Null).map(Value::literal);
+            let others: Vec<String> = update.other_parameters().map(literal).collect::<Option<_>>()?;
+            let round = *rounds.entry(key).and_modify(|round| *round += 1).or_default();
+            let (_, keys) = groups.entry((round, others)).or_insert((values, Vec::new()));
+            keys.push(Value::Int(key));
+        }
+        let mut updates = Vec::new();
+        for (values, keys) in groups.values() {
+            for keys in keys.chunks(KEYS_MAX) {
+                updates.push(BulkUpdate { query: update.query(keys, |name| values.get(name))?, rows: keys.len() });
+            }
+        }
+        (updates.len() < rows.len()).then_some(updates)
+    }
+}
+
+/// Returns true if the column of the update is an integer, and the whole primary key of its table.
+async fn has_integer_primary_key(connection: &mut MySqlConnection, update: &KeyedUpdate) -> Result<bool, ShopError> {
+    let mut columns = async |source: &str| {
+        let mut query = Query::new(&format!("select column_name from information_schema.{source} and table_name = "));
+        query.values(&[Value::Text(update.table.name.clone())]).text(" and table_schema = ");
+        match &update.table.database {
+            Some(database) => query.values(&[Value::Text(database.clone())]),
+            None => query.text("database()"),
+        };
+        let rows = query.rows(connection).await?;
+        Ok::<Vec<_>, ShopError>(rows.iter().map(|row| row.at(0).to_string().to_lowercase()).collect())
+    };
+    let key = columns("statistics where index_name = 'PRIMARY'").await?;
+    let integers = columns("columns where data_type in ('tinyint', 'smallint', 'mediumint', 'int', 'bigint')").await?;
+    let column = update.column.to_lowercase();
+    Ok(integers.contains(&column) && key == [column])
+}
