@@ -8,6 +8,7 @@
 mod bulk_updates;
 mod checks;
 mod closes;
+mod costs;
 mod demo;
 mod faults;
 mod locks;

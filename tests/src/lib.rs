@@ -22,6 +22,7 @@ mod repository;
 mod resolver;
 mod servers;
 mod shop_service;
+mod table_reads;
 mod vhosts;
 mod world;
 
@@ -44,4 +45,5 @@ pub use repository::{read, repository, shop_tables};
 pub use resolver::use_own_resolver;
 pub use servers::{env, management, put_servers_back, set_consumer_timeout, use_servers, with_servers_put_back};
 pub use shop_service::{Fault, SHOP_KEY, ShopOrder, ShopService};
+pub use table_reads::read_by;
 pub use world::{Gate, Roles, World};

@@ -83,7 +83,7 @@ pub(super) const MALL: ShopSql = ShopSql {
         StepSql {
             rows: "select id, member_id, coupon_id from oms_order where id > 180000 and coupon_id is not null",
             change: "update sms_coupon_history set use_status = 0, use_time = now()
-                     where member_id = ? and coupon_id = ? and use_status = 1 order by id limit 1",
+                     where member_id = ? and coupon_id + 0 = ? and use_status = 1 order by id limit 1",
             key: 0,
         },
         StepSql {

@@ -3,8 +3,8 @@
 use std::time::{Duration, Instant};
 
 use book::{OperatorActions, OrderBook, ParkedTable, PostgresBook, Processes, StoppedEndpoints};
-use database::{Client, ClientWrapper, Purpose};
-use tests::World;
+use database::Purpose;
+use tests::{World, read_by};
 
 use super::browser::all;
 use crate::console::stage::Stage;
@@ -17,28 +17,6 @@ fn sizes() -> (i64, i64) {
 /// What there is much of.
 const FURNISHED: [&str; 8] =
     ["orders", "parked", "processes", "process_minutes", "order_trail", "operator_actions", "refunds", "payments"];
-
-/// Rows of a table that were read without an index, and entries of its indexes that were read.
-async fn reads(world: &World, table: &str) -> (i64, i64) {
-    let of = async |column: &str, view: &str| {
-        world.number(&format!("select coalesce(sum({column}), 0)::bigint from {view} where relname = '{table}'")).await
-    };
-    (of("seq_tup_read", "pg_stat_user_tables").await, of("idx_tup_read", "pg_stat_user_indexes").await)
-}
-
-/// What this reads of a table, in one connection.
-async fn read_by<T>(world: &World, client: &Client, table: &str, work: impl Future<Output = T>) -> (i64, i64) {
-    let flush = async || {
-        let flush = async |client: &mut ClientWrapper| client.execute("select pg_stat_force_next_flush()", &[]).await;
-        client.within(|_| false, flush).await.unwrap();
-    };
-    flush().await;
-    let before = reads(world, table).await;
-    work.await;
-    flush().await;
-    let after = reads(world, table).await;
-    (after.0 - before.0, after.1 - before.1)
-}
 
 async fn furnish(world: &World) {
     let (orders, parked) = sizes();

@@ -107,8 +107,9 @@ impl ShopSearch {
             for part in orders.chunks(ORDERS_MAX) {
                 let columns = UpsertColumns::of(part);
                 transaction.execute(&transaction.prepare_cached(UPSERT).await?, &columns.parameters()).await?;
+                // Without `is true`, a plan that was made for few orders reads the whole index of pending orders.
                 let arm = "insert into outbox (order_id, due_at)
-                           select id, payment_deadline from orders where id = any($1) and status = 'pending'";
+                           select id, payment_deadline from orders where id = any($1) and (status = 'pending') is true";
                 transaction.execute(&transaction.prepare_cached(arm).await?, &[&columns.ids()]).await?;
             }
             if let Some(position) = position {

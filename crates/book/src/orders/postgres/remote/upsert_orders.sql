@@ -48,12 +48,13 @@ default_payment as (
            or (report.status = 'pending' and exists (select from payments p where p.order_id = report.id offset 0)))
 ),
 -- Payments at a gateway that was never set up and that the shop does not report again: the gateway's name was a
--- mistake. Nobody could query them, so their orders would stay open.
+-- mistake. Nobody could query them, so their orders would stay open. Without `is true`, a plan that was made for few
+-- payments reads the whole index of open ones.
 mistaken as (
     update payments p
     set state = 'closed'
     from report
-    where p.order_id = report.id and p.state = 'open' and p.gateway <> 'none'
+    where p.order_id = report.id and (p.state = 'open') is true and p.gateway <> 'none'
       and not exists (select from gateways g where g.name = p.gateway)
       and not exists (select from unnest($7::text[], $8::text[]) as paid (id, gateway)
                       where paid.id = p.order_id and paid.gateway = p.gateway)
