@@ -5,24 +5,10 @@ use mysql::ShopFile;
 use order::{Money, Receipt};
 use tests::{World, eventually, repository};
 
-use crate::shop::{Shop, id, load, reply_of};
+use crate::shop::{Shop, add_orders, id, load, reply_of};
 
 fn by() -> Actor {
     Actor::on_timeout("test")
-}
-
-/// Adds so many due orders to mall, with the IDs 1001, 1002 and so on, and a piece of the SKU 202 each.
-async fn add_orders(shop: &Shop, count: u32) {
-    let orders: Vec<String> =
-        (1001..=1000 + count).map(|id| format!("({id}, 1, '2026-01-05 10:00:00', 1, 0)")).collect();
-    shop.execute(&format!(
-        "insert into oms_order (id, member_id, create_time, pay_amount, status) values {};
-         insert into oms_order_item (order_id, product_sku_id, product_quantity)
-             select id, 202, 1 from oms_order where id > 1000;
-         update pms_sku_stock set lock_stock = {count} where id = 202",
-        orders.join(", ")
-    ))
-    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,12 +1,12 @@
 //! Customers hold rows that a close needs.
 
 use book::{Actor, ItemReply};
-use mysql::{CloseResult, LoadedShopOrder, ShopDatabase, ShopFile, ShopUrl};
+use mysql::{CloseResult, ShopDatabase, ShopFile, ShopUrl};
 use order::OrderId;
 use sqlx::Connection as _;
 use tests::{World, eventually};
 
-use crate::shop::{Shop, id, load, reply_of};
+use crate::shop::{Shop, close, id, load, reply_of};
 
 fn by() -> Actor {
     Actor::on_timeout("test")
@@ -105,15 +105,4 @@ async fn two_processes_close_orders_with_the_same_stock_side_by_side() {
     assert_eq!([one, other].concat(), vec![CloseResult::Closed; 200]);
     assert_eq!(shop.texts("select sum(lock_stock) from pms_sku_stock").await, ["0"]);
     world.close().await;
-}
-
-/// Loads and closes orders.
-async fn close(database: &ShopDatabase, ids: &[OrderId]) -> Vec<CloseResult> {
-    let (_, loaded) = database.load(ids).await.unwrap();
-    let order = |id: &OrderId| match &loaded[id] {
-        LoadedShopOrder::Order(order) => (id.clone(), order.revision.clone()),
-        other => panic!("{id}: {other:?}"),
-    };
-    let (_, results) = database.close(&ids.iter().map(order).collect::<Vec<_>>()).await.unwrap();
-    results.into_values().collect()
 }

@@ -13,5 +13,6 @@ mod demo;
 mod faults;
 mod locks;
 mod payments;
+mod scans;
 mod search;
 mod shop;

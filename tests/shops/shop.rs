@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use book::{CloseRequest, ItemReply, OrderBook, RemoteOrderTable, Reply};
 use database::Purpose;
-use mysql::{ShopDatabase, ShopFile, ShopUrl};
+use mysql::{CloseResult, LoadedShopOrder, ShopDatabase, ShopFile, ShopUrl};
 use order::OrderId;
 use remote::{RemoteBook, ShopTables};
 use sqlx::mysql::MySqlRow;
@@ -175,6 +175,20 @@ pub(crate) fn id(text: &str) -> OrderId {
     OrderId::new(text).unwrap()
 }
 
+/// Adds so many due orders to mall, with the IDs 1001, 1002 and so on, and a piece of the SKU 202 each.
+pub(crate) async fn add_orders(shop: &Shop, count: u32) {
+    let orders: Vec<String> =
+        (1001..=1000 + count).map(|id| format!("({id}, 1, '2026-01-05 10:00:00', 1, 0)")).collect();
+    shop.execute(&format!(
+        "insert into oms_order (id, member_id, create_time, pay_amount, status) values {};
+         insert into oms_order_item (order_id, product_sku_id, product_quantity)
+             select id, 202, 1 from oms_order where id > 1000;
+         update pms_sku_stock set lock_stock = {count} where id = 202",
+        orders.join(", ")
+    ))
+    .await;
+}
+
 /// Loads orders, and returns requests to close them.
 pub(crate) async fn load(book: &dyn OrderBook, ids: &[&str]) -> Vec<CloseRequest> {
     let ids: Vec<OrderId> = ids.iter().map(|text| id(text)).collect();
@@ -192,4 +206,15 @@ pub(crate) async fn load(book: &dyn OrderBook, ids: &[&str]) -> Vec<CloseRequest
 /// Returns what happened to an order.
 pub(crate) fn reply_of<'a, T>(reply: &'a Reply<T>, text: &str) -> &'a ItemReply<T> {
     &reply.items[&id(text)]
+}
+
+/// Loads and closes orders.
+pub(crate) async fn close(database: &ShopDatabase, ids: &[OrderId]) -> Vec<CloseResult> {
+    let (_, loaded) = database.load(ids).await.unwrap();
+    let order = |id: &OrderId| match &loaded[id] {
+        LoadedShopOrder::Order(order) => (id.clone(), order.revision.clone()),
+        other => panic!("{id}: {other:?}"),
+    };
+    let (_, results) = database.close(&ids.iter().map(order).collect::<Vec<_>>()).await.unwrap();
+    results.into_values().collect()
 }

@@ -9,7 +9,7 @@ use time::Duration;
 use super::examination::Check;
 use crate::connection::ShopError;
 use crate::file::Orders;
-use crate::orders::{Columns, Snapshot, padded, read};
+use crate::orders::{Columns, Snapshot, padded_ids, read};
 use crate::statement::{Query, quoted};
 use crate::value::Row;
 
@@ -92,7 +92,7 @@ impl Check<'_> {
         columns: &Columns,
         statuses: &HashMap<&OrderId, OrderStatus>,
     ) -> Result<HashMap<OrderStatus, StateValues>, ShopError> {
-        let ids = padded(statuses.keys().filter_map(|id| columns.id(id)).collect());
+        let ids = padded_ids(*columns, statuses.keys().copied());
         let (Some(column), false) = (self.file.state_column(), ids.is_empty()) else { return Ok(HashMap::new()) };
         let Orders { id, table, .. } = &self.file.orders;
         let mut query = Query::new(&format!(

@@ -8,7 +8,7 @@ use super::report::Trial;
 use crate::connection::{ShopError, ShopFault};
 use crate::file::{Change, PaymentRecord, Settlement};
 use crate::orders::{
-    ChangeRunner, Columns, Deed, HeldRows, ShopDatabase, ShopOrder, ShopPayment, ShopTrade, Values, apply, padded,
+    ChangeRunner, Columns, Deed, HeldRows, ShopDatabase, ShopOrder, ShopPayment, ShopTrade, Values, apply, padded_ids,
 };
 use crate::statement::{FullRead, ORDERS, Statement, full_reads};
 use crate::value::{Row, Value};
@@ -60,7 +60,7 @@ impl Check<'_> {
     ) -> Result<(), ShopError> {
         let (ids, file) = (ShopDatabase::group(&order.revision), self.file);
         let mut transaction = connection.begin().await?;
-        let values = padded(ids.iter().filter_map(|id| columns.id(id)).collect());
+        let values = padded_ids(*columns, &ids);
         if let Ok(lock) = file.lock.query(|name| (name == ORDERS).then_some(&values[..]))
             && let Err(error) = lock.rows(&mut transaction).await
         {

@@ -6,7 +6,7 @@ use sqlx::mysql::MySqlConnection;
 use super::columns::Columns;
 use super::held_rows::{HeldRows, blame, check_held_rows};
 use super::load::{of_orders, padded, rows_of};
-use super::prefetch::PrefetchedRows;
+use super::prefetched_rows::PrefetchedRows;
 use super::row_locks::Locking;
 use super::values::{ORDER_ID, Values, sorted};
 use crate::connection::{ShopError, ShopFault};

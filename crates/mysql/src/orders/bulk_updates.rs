@@ -31,7 +31,7 @@ impl BulkUpdates {
         let mut updates = HashMap::new();
         for change in steps.iter().flat_map(|step| &step.changes) {
             if let Some(update) = KeyedUpdate::of(&change.statement)
-                && has_integer_primary_key(connection, &update).await?
+                && update.table.integer_key(connection).await? == Some(update.column.to_lowercase())
             {
                 updates.insert(change.statement.text.clone(), update);
             }
@@ -63,22 +63,4 @@ impl BulkUpdates {
         }
         (updates.len() < rows.len()).then_some(updates)
     }
-}
-
-/// Returns true if the column of the update is an integer, and the whole primary key of its table.
-async fn has_integer_primary_key(connection: &mut MySqlConnection, update: &KeyedUpdate) -> Result<bool, ShopError> {
-    let mut columns = async |source: &str| {
-        let mut query = Query::new(&format!("select column_name from information_schema.{source} and table_name = "));
-        query.values(&[Value::Text(update.table.name.clone())]).text(" and table_schema = ");
-        match &update.table.database {
-            Some(database) => query.values(&[Value::Text(database.clone())]),
-            None => query.text("database()"),
-        };
-        let rows = query.rows(connection).await?;
-        Ok::<Vec<_>, ShopError>(rows.iter().map(|row| row.at(0).to_string().to_lowercase()).collect())
-    };
-    let key = columns("statistics where index_name = 'PRIMARY'").await?;
-    let integers = columns("columns where data_type in ('tinyint', 'smallint', 'mediumint', 'int', 'bigint')").await?;
-    let column = update.column.to_lowercase();
-    Ok(integers.contains(&column) && key == [column])
 }

@@ -11,15 +11,15 @@ use super::bulk_updates::BulkUpdates;
 use super::columns::Columns;
 use super::database::ShopDatabase;
 use super::groups::Group;
-use super::load::{padded, read, rows_of};
-use super::prefetch::{Prefetch, PrefetchedRows};
+use super::load::{padded_ids, read, rows_of};
+use super::prefetch::Prefetch;
+use super::prefetched_rows::PrefetchedRows;
 use super::row_locks::Locking;
 use super::runner::Runner;
 use super::shop_order::LoadedShopOrder;
 use super::turns::Turns;
 use crate::connection::{Blame, ShopError, ShopFault};
 use crate::file::ShopFile;
-use crate::value::Value;
 
 /// Result of closing an order.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -76,9 +76,9 @@ impl ShopDatabase {
         let mut time = (OffsetDateTime::now_utc(), begun);
         let mut open: VecDeque<Part<'_>> = parts(orders).into();
         let (mut results, mut failed, mut has_success) = (HashMap::new(), Vec::new(), false);
-        let mut prefetch = Prefetch::default();
+        let mut prefetch = Prefetch::new(self);
         while let Some(part) = open.pop_front() {
-            let rows = prefetch.rows(self, &ids_of(&part), || ids_of(open.iter().flatten())).await;
+            let rows = prefetch.rows(&ids_of(&part), || ids_of(open.iter().flatten())).await;
             let error = match self.close_part(&part, rows, &mut results).await {
                 Ok(at) => {
                     time = at;
@@ -268,7 +268,7 @@ async fn lock(
 ) -> Result<(OffsetDateTime, Vec<OrderId>), ShopError> {
     let mut ids = ids_of(part);
     ids.sort_unstable();
-    let values: Vec<Value> = padded(ids.iter().filter_map(|id| columns.id(id)).collect());
+    let values = padded_ids(*columns, &ids);
     let place = file.place(file.orders.waiting.line);
     rows_of(connection, &file.lock, &values, &place).await?;
     // From here on, the rows of the orders are locked.

@@ -9,6 +9,7 @@ use super::bulk_updates::BulkUpdates;
 use super::columns::Columns;
 use super::held_rows::HeldRows;
 use super::load::{now, read};
+use super::scans::RangedSelects;
 use super::shop_order::LoadedShopOrder;
 use super::turns::Turns;
 use crate::connection::{Connections, ReadUrl, Server, ShopError, ShopFault, ShopUrl};
@@ -22,6 +23,7 @@ pub struct ShopDatabase {
     pub(crate) connections: Connections,
     pub(crate) columns: OnceCell<Columns>,
     pub(super) bulk_updates: OnceCell<BulkUpdates>,
+    pub(super) ranged_selects: OnceCell<RangedSelects>,
     pub(super) held_rows: HeldRows,
     pub(super) turns: Turns,
 }
@@ -46,6 +48,7 @@ impl ShopDatabase {
             connections,
             columns: OnceCell::new(),
             bulk_updates: OnceCell::new(),
+            ranged_selects: OnceCell::new(),
             held_rows: HeldRows::default(),
             turns: Turns::default(),
         })

@@ -103,6 +103,11 @@ pub(crate) fn padded(mut values: Vec<Value>) -> Vec<Value> {
     values
 }
 
+/// Returns the values of these IDs as a list for `in (…)`.
+pub(crate) fn padded_ids<'a>(columns: Columns, ids: impl IntoIterator<Item = &'a OrderId>) -> Vec<Value> {
+    padded(ids.into_iter().filter_map(|id| columns.id(id)).collect())
+}
+
 async fn order_rows(
     connection: &mut MySqlConnection,
     file: &ShopFile,
@@ -213,8 +218,7 @@ pub(super) async fn rows_of(
     query.rows(connection).await.map_err(|error| ShopError::from(error).within(place))
 }
 
-/// Returns the rows that a query finds for these orders. A row of another order would be lost, and its stock with it: a
-/// collation may find `A1` for `a1`.
+/// Returns the rows that a query finds for these orders.
 pub(super) async fn of_orders(
     connection: &mut MySqlConnection,
     file: &ShopFile,
@@ -224,8 +228,15 @@ pub(super) async fn of_orders(
 ) -> Result<Vec<Row>, ShopError> {
     let place = file.place(query.line);
     let rows = rows_of(connection, query, values, &place).await?;
+    check_orders(&rows, ids, &place)?;
+    Ok(rows)
+}
+
+/// Fails unless each row belongs to one of these orders. A row of another order would be lost, and its stock with it: a
+/// collation may find `A1` for `a1`.
+pub(super) fn check_orders(rows: &[Row], ids: &[OrderId], place: &str) -> Result<(), ShopError> {
     let ids: HashSet<&str> = ids.iter().map(OrderId::as_str).collect();
-    for row in &rows {
+    for row in rows {
         let Some(id) = row.get(ORDER_ID) else {
             let text = format!("{place}: the query must return a column {ORDER_ID} with the order of each row");
             return Err(ShopError::new(ShopFault::Misconfigured, text));
@@ -236,5 +247,5 @@ pub(super) async fn of_orders(
             return Err(ShopError::new(ShopFault::Refused, text));
         }
     }
-    Ok(rows)
+    Ok(())
 }

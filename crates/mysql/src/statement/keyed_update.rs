@@ -22,27 +22,6 @@ pub(crate) struct KeyedUpdate {
     comparison: Range<usize>,
 }
 
-/// Words with which a statement reads other rows, or means something else for several rows.
-const UNFIT_WORDS: [&str; 5] = ["select", "table", "order", "limit", "ignore"];
-
-/// Words that may precede a parenthesis. Any other may be a function of the shop that reads or changes rows.
-const PURE_CALLS: [&str; 14] = [
-    "and",
-    "or",
-    "not",
-    "in",
-    "if",
-    "ifnull",
-    "coalesce",
-    "greatest",
-    "least",
-    "cast",
-    "now",
-    "current_timestamp",
-    "utc_timestamp",
-    "unix_timestamp",
-];
-
 impl KeyedUpdate {
     /// Returns `None` unless the statement certainly has this form.
     pub(crate) fn of(statement: &Statement) -> Option<Self> {
@@ -58,7 +37,7 @@ impl KeyedUpdate {
             && set < condition
             && equals.is_symbol('=')
             && only_narrows(rest)
-            && depends_on_its_row_only(statement)
+            && statement.is_per_row()
             && statement.parameters().filter(|name| name.to_lowercase() == parameter.to_lowercase()).count() == 1
             && !statement.assigned_columns().any(|name| name.to_lowercase() == column.to_lowercase());
         is_keyed.then(|| Self {
@@ -94,17 +73,6 @@ fn only_narrows(rest: &[Token]) -> bool {
     let widens =
         |token: &Token| token.depth == 0 && (token.is_word("or") || token.is_word("xor") || token.is_symbol('|'));
     rest.first().is_none_or(|token| token.is_word("and")) && !rest.iter().any(widens)
-}
-
-fn depends_on_its_row_only(statement: &Statement) -> bool {
-    let is_among = |token: &Token, words: &[&str]| words.iter().any(|word| token.is_word(word));
-    let is_unfit = |token: &Token| token.is_symbol('@') || token.is_symbol(':') || is_among(token, &UNFIT_WORDS);
-    let is_unknown_call =
-        |pair: &[Token]| pair[1].is_symbol('(') && pair[0].name().is_some() && !is_among(&pair[0], &PURE_CALLS);
-    // Servers execute comments such as `/*! limit 1 */`.
-    !statement.text.contains("/*")
-        && !statement.tokens.iter().any(is_unfit)
-        && !statement.tokens.windows(2).any(is_unknown_call)
 }
 
 #[cfg(test)]

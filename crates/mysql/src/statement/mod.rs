@@ -1,8 +1,11 @@
 //! SQL statements of a shop file: their parameters, and the tables that they use.
 
 mod keyed_update;
+mod per_row;
 mod plan;
+mod primary_key;
 mod query;
+mod ranged_select;
 mod tables;
 mod tokens;
 
@@ -11,6 +14,7 @@ use std::ops::Range;
 pub(crate) use self::keyed_update::KeyedUpdate;
 pub(crate) use self::plan::{FullRead, full_reads};
 pub(crate) use self::query::Query;
+pub(crate) use self::ranged_select::RangedSelect;
 pub(crate) use self::tables::TableUse;
 pub(crate) use self::tokens::{Token, is_word};
 use self::tokens::{TokenKind, tokens};
