@@ -351,7 +351,7 @@ async fn measure(part: Part, sizes: &Sizes, servers: &Servers, calibration: &Cal
         Part::ShopBurst => return shops::bursts(servers, calibration, sizes.shop_runs).await,
         Part::ShopOdd => return shops::odd(servers, calibration, sizes.shop_runs, sizes.steady_s).await,
         Part::ShopCustomers => {
-            return shops::customers(servers, calibration, sizes.shop_runs, sizes.steady_s / 2).await;
+            return shops::customers(servers, calibration, sizes.shop_runs, sizes.steady_s).await;
         }
         Part::Anatomy => return anatomy::measure(servers, sizes.scale, runs).await,
     };

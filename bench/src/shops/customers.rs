@@ -2,11 +2,12 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use futures_util::future::try_join_all;
+use sqlx::mysql::MySqlDatabaseError;
 use sqlx::{AssertSqlSafe, Connection as _, MySqlConnection};
+use time::OffsetDateTime;
 
 use super::bench_shop::BenchShop;
 use super::shop_sql::{MEMBERS, SKUS};
-use crate::results::Lateness;
 
 /// Customers who order on as many connections as a small shop has.
 pub(super) struct Customers {
@@ -16,13 +17,12 @@ pub(super) struct Customers {
     pub(super) due: &'static str,
 }
 
-/// Customers' orders.
-pub(super) struct Visits {
-    pub(super) orders: u32,
-    /// Time that an order took.
-    pub(super) took: Lateness,
-    /// Orders that have failed by a deadlock.
-    pub(super) deadlocks: u32,
+/// Order of a customer.
+#[derive(Clone, Copy)]
+pub(super) struct Visit {
+    pub(super) begun: OffsetDateTime,
+    /// `None` if the order has failed by a deadlock.
+    pub(super) took_ms: Option<f64>,
 }
 
 const CONNECTIONS: u32 = 12;
@@ -32,36 +32,29 @@ const DEADLOCK: u16 = 1213;
 
 impl Customers {
     /// Lets them order.
-    pub(super) async fn order(&self, shop: &BenchShop) -> Result<Visits> {
-        let visits = try_join_all((0..CONNECTIONS).map(|number| self.line(shop, number))).await?;
-        let took: Vec<f64> = visits.iter().flat_map(|(took, _)| took).copied().collect();
-        let (orders, deadlocks) = (u32::try_from(took.len())?, visits.iter().map(|(_, deadlocks)| deadlocks).sum());
-        Ok(Visits { orders, took: Lateness::of(took), deadlocks })
+    pub(super) async fn order(self, shop: &BenchShop) -> Result<Vec<Visit>> {
+        let lines = try_join_all((0..CONNECTIONS).map(|number| self.line(shop, number))).await?;
+        Ok(lines.into_iter().flatten().collect())
     }
 
     /// Customers who use one connection, one after the other.
-    async fn line(&self, shop: &BenchShop, line: u32) -> Result<(Vec<f64>, u32)> {
+    async fn line(&self, shop: &BenchShop, line: u32) -> Result<Vec<Visit>> {
         let mut dice = fastrand::Rng::with_seed(line.into());
         let mut connection = shop.connect().await;
-        let (mut took, mut deadlocks) = (Vec::new(), 0);
+        let mut visits = Vec::new();
         let gap = Duration::from_secs(CONNECTIONS.into()) / self.per_second;
         let first = tokio::time::Instant::now() + gap * line / CONNECTIONS;
         for number in 0..self.per_second * self.seconds / CONNECTIONS {
             tokio::time::sleep_until(first + gap * number).await;
-            let begun = Instant::now();
-            match self.place_order(shop, &mut connection, &mut dice).await {
-                Ok(()) => took.push(begun.elapsed().as_secs_f64() * 1e3),
-                Err(sqlx::Error::Database(error))
-                    if error
-                        .try_downcast_ref::<sqlx::mysql::MySqlDatabaseError>()
-                        .is_some_and(|error| error.number() == DEADLOCK) =>
-                {
-                    deadlocks += 1;
-                }
+            let (begun, clock) = (OffsetDateTime::now_utc(), Instant::now());
+            let took_ms = match self.place_order(shop, &mut connection, &mut dice).await {
+                Ok(()) => Some(clock.elapsed().as_secs_f64() * 1e3),
+                Err(error) if is_deadlock(&error) => None,
                 Err(error) => return Err(error.into()),
-            }
+            };
+            visits.push(Visit { begun, took_ms });
         }
-        Ok((took, deadlocks))
+        Ok(visits)
     }
 
     /// Takes the stock of one to three SKUs, as they are in the cart, and stores the order.
@@ -91,4 +84,9 @@ impl Customers {
         }
         transaction.commit().await
     }
+}
+
+fn is_deadlock(error: &sqlx::Error) -> bool {
+    let error = error.as_database_error().and_then(|error| error.try_downcast_ref::<MySqlDatabaseError>());
+    error.is_some_and(|error| error.number() == DEADLOCK)
 }
