@@ -13,6 +13,7 @@ mod demo;
 mod faults;
 mod locks;
 mod payments;
+mod read_ahead;
 mod scans;
 mod search;
 mod shop;

@@ -9,7 +9,7 @@ use time::OffsetDateTime;
 use super::apply::{Deed, apply};
 use super::bulk_updates::BulkUpdates;
 use super::columns::Columns;
-use super::database::ShopDatabase;
+use super::database::{ShopDatabase, TRANSACTION_ORDERS_MAX};
 use super::groups::Group;
 use super::load::{padded_ids, read, rows_of};
 use super::prefetch::Prefetch;
@@ -35,9 +35,6 @@ pub enum CloseResult {
     /// The database failed. It is unknown whether the order was closed.
     Unknown,
 }
-
-/// Maximum number of orders per transaction. Customers wait for larger ones.
-const TRANSACTION_ORDERS_MAX: usize = 32;
 
 /// Retries after a deadlock, and the pause before each.
 const BUSY_RETRIES: u32 = 3;
@@ -76,7 +73,7 @@ impl ShopDatabase {
         let mut time = (OffsetDateTime::now_utc(), begun);
         let mut open: VecDeque<Part<'_>> = parts(orders).into();
         let (mut results, mut failed, mut has_success) = (HashMap::new(), Vec::new(), false);
-        let mut prefetch = Prefetch::new(self);
+        let mut prefetch = Prefetch::new(self, self.rows_ahead.get().await);
         while let Some(part) = open.pop_front() {
             let rows = prefetch.rows(&ids_of(&part), || ids_of(open.iter().flatten())).await;
             let error = match self.close_part(&part, rows, &mut results).await {

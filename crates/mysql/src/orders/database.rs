@@ -9,6 +9,7 @@ use super::bulk_updates::BulkUpdates;
 use super::columns::Columns;
 use super::held_rows::HeldRows;
 use super::load::{now, read};
+use super::rows_ahead::RowsAhead;
 use super::scans::RangedSelects;
 use super::shop_order::LoadedShopOrder;
 use super::turns::Turns;
@@ -25,8 +26,12 @@ pub struct ShopDatabase {
     pub(super) bulk_updates: OnceCell<BulkUpdates>,
     pub(super) ranged_selects: OnceCell<RangedSelects>,
     pub(super) held_rows: HeldRows,
+    pub(super) rows_ahead: RowsAhead,
     pub(super) turns: Turns,
 }
+
+/// Maximum number of orders per transaction. Customers wait for larger ones.
+pub(super) const TRANSACTION_ORDERS_MAX: usize = 32;
 
 /// Seconds for which a statement waits for a row that a customer has locked. Other customers wait meanwhile for the rows
 /// that the close has locked.
@@ -50,6 +55,7 @@ impl ShopDatabase {
             bulk_updates: OnceCell::new(),
             ranged_selects: OnceCell::new(),
             held_rows: HeldRows::default(),
+            rows_ahead: RowsAhead::default(),
             turns: Turns::default(),
         })
     }

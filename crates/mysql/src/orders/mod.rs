@@ -12,6 +12,7 @@ mod payment;
 mod prefetch;
 mod prefetched_rows;
 mod row_locks;
+mod rows_ahead;
 mod runner;
 mod scans;
 mod shop_order;

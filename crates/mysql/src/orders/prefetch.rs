@@ -1,11 +1,33 @@
+use std::sync::Arc;
+use std::time::Instant;
+
 use order::OrderId;
 
 use super::columns::Columns;
-use super::database::ShopDatabase;
+use super::database::{ShopDatabase, TRANSACTION_ORDERS_MAX};
 use super::load::padded_ids;
 use super::prefetched_rows::PrefetchedRows;
 use super::scans::{RangedSelects, Scan};
-use crate::connection::ShopError;
+
+impl ShopDatabase {
+    /// Maximum number of orders whose rows are read at once.
+    pub const PREFETCH_ORDERS_MAX: usize = 2048;
+
+    /// Returns false if the last reading for many orders had an index for each query, or took so long that its rows
+    /// would be too old at the deadline.
+    #[must_use]
+    pub fn gains_by_reading_ahead(&self) -> bool {
+        self.rows_ahead.is_useful()
+    }
+
+    /// Reads rows for orders that are about to close, unless they are so few that one transaction can read its own.
+    pub async fn read_ahead(&self, ids: &[OrderId]) {
+        if ids.len() > TRANSACTION_ORDERS_MAX {
+            let (first, next) = ids.split_at(TRANSACTION_ORDERS_MAX);
+            self.rows_ahead.replace(Prefetch::new(self, None).read(first, next)).await;
+        }
+    }
+}
 
 /// Reads the rows that closes change for many orders at once, before their transactions. That concerns only queries
 /// without an index, which take as long for one order as for a thousand.
@@ -13,15 +35,12 @@ pub(super) struct Prefetch<'a> {
     database: &'a ShopDatabase,
     /// Queries without an index, as soon as they are known.
     scans: Option<Vec<Scan<'a>>>,
-    rows: Option<PrefetchedRows>,
+    rows: Option<Arc<PrefetchedRows>>,
 }
 
-/// Maximum number of orders whose rows are read at once.
-const ORDERS_MAX: usize = 2048;
-
 impl<'a> Prefetch<'a> {
-    pub(super) fn new(database: &'a ShopDatabase) -> Self {
-        Self { database, scans: None, rows: None }
+    pub(super) fn new(database: &'a ShopDatabase, rows: Option<Arc<PrefetchedRows>>) -> Self {
+        Self { database, scans: None, rows }
     }
 
     /// Returns the rows of a transaction with these orders. They are read together with those of the orders that `next`
@@ -34,16 +53,17 @@ impl<'a> Prefetch<'a> {
         let has_scans = self.scans.as_ref().is_none_or(|scans| !scans.is_empty());
         if has_scans && !self.rows.as_ref().is_some_and(|rows| rows.has(ids)) {
             let next = next();
-            // If reading fails, the transaction reads its rows as well, and reports the problem.
-            self.rows = if next.is_empty() { None } else { self.read(ids, &next).await.ok().flatten() };
+            self.rows = if next.is_empty() { None } else { self.read(ids, &next).await };
         }
-        self.rows.as_ref()
+        self.rows.as_deref()
     }
 
-    async fn read(&mut self, first: &[OrderId], next: &[OrderId]) -> Result<Option<PrefetchedRows>, ShopError> {
+    /// If reading fails, the transaction reads its rows as well, and reports the problem.
+    async fn read(&mut self, first: &[OrderId], next: &[OrderId]) -> Option<Arc<PrefetchedRows>> {
         let (database, all) = (self.database, [first, next].concat());
-        let (file, ids) = (&database.file, &all[..all.len().min(ORDERS_MAX.max(first.len()))]);
+        let (file, ids) = (&database.file, &all[..all.len().min(ShopDatabase::PREFETCH_ORDERS_MAX.max(first.len()))]);
         let _turn = database.turns.next().await;
+        let begun = Instant::now();
         let reading = database.connections.call(async |connection| {
             let columns = database.columns.get_or_try_init(|| Columns::read(connection, file)).await?;
             let scans = match self.scans.take() {
@@ -57,6 +77,8 @@ impl<'a> Prefetch<'a> {
             let selects = database.ranged_selects.get_or_try_init(|| RangedSelects::read(connection, file)).await?;
             PrefetchedRows::read(connection, file, columns, scans, selects, ids).await.map(Some)
         });
-        reading.await
+        let rows = reading.await.ok()?;
+        database.rows_ahead.note_reading(rows.is_some().then(|| begun.elapsed()));
+        rows.map(Arc::new)
     }
 }

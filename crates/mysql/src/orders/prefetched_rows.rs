@@ -25,7 +25,7 @@ pub(super) struct PrefetchedRows {
 }
 
 /// Time after which rows are read again. Staff may change the lines of an order without a change of its own row.
-const AGE_MAX: Duration = Duration::from_secs(2);
+pub(super) const AGE_MAX: Duration = Duration::from_secs(2);
 
 impl PrefetchedRows {
     /// Reads the rows of these scans, all as they are at one moment.

@@ -1,6 +1,7 @@
 //! Shop whose orders are in its own MySQL or MariaDB.
 
 mod payments;
+mod read_ahead;
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -8,13 +9,14 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use book::{
     Actor, BookError, CloseRequest, OrderBook as _, OverduePage, PageRequest, Payment, RemoteOrderTable, RemotePayment,
-    Revision, registered_gateways,
+    Revision, ServerTime, ShopSearch, registered_gateways,
 };
 use database::Client;
 use mysql::{CloseResult, LoadedShopOrder, ShopDatabase, ShopError, ShopFault, ShopOrder};
 use order::{OrderId, OrderStatus, Prepay};
 use time::OffsetDateTime;
 
+use self::read_ahead::ReadAhead;
 use crate::ShopService;
 use crate::shop::{LoadResult, NoVerdict, Outcome, ReportedOrder, Settled, Shop, Verdicts};
 
@@ -24,6 +26,7 @@ pub struct ShopTables {
     /// Overdue's own database, which has the gateways that are queried.
     client: Client,
     table: RemoteOrderTable,
+    read_ahead: ReadAhead,
     /// Service that records payments which the shop has missed, if the file names one.
     payment_service: Option<Arc<ShopService>>,
 }
@@ -35,7 +38,8 @@ impl ShopTables {
     /// Returns the shop with this database. `client` connects to Overdue's own.
     #[must_use]
     pub fn new(database: Arc<ShopDatabase>, client: Client) -> Self {
-        Self { database, table: RemoteOrderTable::new(client.clone()), client, payment_service: None }
+        let read_ahead = ReadAhead::new(Arc::clone(&database), ShopSearch::new(client.clone()));
+        Self { database, read_ahead, table: RemoteOrderTable::new(client.clone()), client, payment_service: None }
     }
 
     /// Sets the service that records payments which the shop has missed.
@@ -82,6 +86,7 @@ impl Shop for ShopTables {
         let orders: Vec<(OrderId, String)> =
             closings.iter().map(|closing| (closing.id.clone(), revision(closing).unwrap_or_default())).collect();
         let (now, results) = self.database.close(&orders).await.map_err(book_error)?;
+        self.read_ahead.start_round(ServerTime::from(now));
         let verdict = |result| match result {
             CloseResult::Closed => Ok(Outcome::Done(Some(now))),
             CloseResult::Changed => Ok(Outcome::Changed),

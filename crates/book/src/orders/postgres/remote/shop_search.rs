@@ -163,16 +163,28 @@ impl ShopSearch {
                     where status = 'pending' and (payment_deadline, id) > ($1::text::timestamptz, $2)
                     order by orders.payment_deadline, id limit $3";
         let rows = self.query(find, &[&deadline, &id, &count_max]).await?;
-        let mut orders = Vec::with_capacity(rows.len());
-        for row in &rows {
-            let deadline = Deadline::at(row.try_get("payment_deadline")?);
-            orders.extend(OrderId::new(row.try_get("id")?).ok().map(|id| PendingOrder { id, deadline }));
-        }
         let next = match rows.last().filter(|_| rows.len() == orders_max) {
             Some(last) => Some(PageCursor { deadline: last.try_get("exact")?, id: last.try_get("id")? }),
             None => None,
         };
-        Ok((orders, next))
+        Ok((pending_orders(&rows)?, next))
+    }
+
+    /// Returns the first pending orders that are due after one time and not after another, by their deadline.
+    ///
+    /// # Errors
+    /// [`BookError`] if the database cannot be queried.
+    pub async fn due_between(
+        &self,
+        after: OffsetDateTime,
+        until: OffsetDateTime,
+        orders_max: usize,
+    ) -> Result<Vec<PendingOrder>, BookError> {
+        let count_max = i64::try_from(orders_max).unwrap_or(i64::MAX);
+        let find = "select id, payment_deadline from orders
+                    where status = 'pending' and payment_deadline > $1 and payment_deadline <= $2
+                    order by payment_deadline limit $3";
+        pending_orders(&self.query(find, &[&after, &until, &count_max]).await?)
     }
 
     async fn query(
@@ -185,4 +197,13 @@ impl ShopSearch {
         });
         Ok(rows.await?)
     }
+}
+
+fn pending_orders(rows: &[tokio_postgres::Row]) -> Result<Vec<PendingOrder>, BookError> {
+    let mut orders = Vec::with_capacity(rows.len());
+    for row in rows {
+        let deadline = Deadline::at(row.try_get("payment_deadline")?);
+        orders.extend(OrderId::new(row.try_get("id")?).ok().map(|id| PendingOrder { id, deadline }));
+    }
+    Ok(orders)
 }

@@ -1,0 +1,40 @@
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use tokio::sync::Mutex;
+use tokio::time::timeout;
+
+use super::prefetched_rows::{AGE_MAX, PrefetchedRows};
+
+/// Rows of orders that are about to close.
+#[derive(Default)]
+pub(super) struct RowsAhead {
+    /// A running reading holds the lock.
+    rows: Mutex<Option<Arc<PrefetchedRows>>>,
+    is_useless: AtomicBool,
+}
+
+/// Duration of a reading above which its rows would be too old at the deadline.
+const READING_MAX: Duration = Duration::from_secs(AGE_MAX.as_secs() / 2);
+
+impl RowsAhead {
+    /// Returns the rows. Waits for a running reading, which ends sooner than a new one would.
+    pub(super) async fn get(&self) -> Option<Arc<PrefetchedRows>> {
+        timeout(READING_MAX, self.rows.lock()).await.ok()?.clone()
+    }
+
+    pub(super) async fn replace(&self, reading: impl Future<Output = Option<Arc<PrefetchedRows>>>) {
+        let mut rows = self.rows.lock().await;
+        *rows = reading.await;
+    }
+
+    /// Notes how long a reading for many orders took. `None` means that each query has an index.
+    pub(super) fn note_reading(&self, took: Option<Duration>) {
+        self.is_useless.store(took.is_none_or(|took| took > READING_MAX), Ordering::Relaxed);
+    }
+
+    pub(super) fn is_useful(&self) -> bool {
+        !self.is_useless.load(Ordering::Relaxed)
+    }
+}
