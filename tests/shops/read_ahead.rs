@@ -12,7 +12,7 @@ use crate::shop::{NOW, Shop, add_orders, close, id, load};
 
 /// Opens mall with 40 further orders and a log of its statements.
 async fn mall(world: &World) -> (Shop, Arc<ShopDatabase>, Vec<OrderId>) {
-    let shop = Shop::open_with(world, "mall", &["--general-log", "--log-output=TABLE"]).await;
+    let shop = Shop::open_with_log(world, "mall").await;
     add_orders(&shop, 40).await;
     let database = shop.database(ShopFile::read(shop.file().as_ref()).unwrap());
     (shop, database, (1001..=1040).map(|number| id(&number.to_string())).collect())
@@ -20,9 +20,7 @@ async fn mall(world: &World) -> (Shop, Arc<ShopDatabase>, Vec<OrderId>) {
 
 /// Returns how often lines were read.
 async fn readings(shop: &Shop) -> usize {
-    let query = "select 1 from mysql.general_log
-                 where command_type = 'Execute' and argument like 'select order_id, product_sku_id%'";
-    shop.texts(query).await.len()
+    shop.executions("select order_id, product_sku_id%").await
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -11,13 +11,14 @@ use crate::shop::{Shop, add_orders, close, id};
 /// Opens mall with 40 due orders, which are too many for one transaction, and a log of its statements. The 40,000 lines
 /// with the IDs from 100,000 on belong to this order, and have a piece of the SKU 202 each. `n` is their position.
 async fn mall(world: &World, order: &str) -> (Shop, Vec<OrderId>) {
-    let shop = Shop::open_with(world, "mall", &["--general-log", "--log-output=TABLE"]).await;
+    let shop = Shop::open_with_log(world, "mall").await;
     add_orders(&shop, 40).await;
     shop.execute(&format!(
         "delete from oms_order_item;
          insert into oms_order_item (id, order_id, product_sku_id, product_quantity)
              with recursive numbers (i) as (select 0 union all select i + 1 from numbers where i < 199)
-             select 100000 + n, {order}, 202, 1 from (select 200 * a.i + b.i as n from numbers a, numbers b) as positions;
+             select 100000 + n, {order}, 202, 1
+             from (select 200 * a.i + b.i as n from numbers a, numbers b) as positions;
          analyze table oms_order_item;
          update pms_sku_stock set lock_stock = 50000 where id = 202"
     ))
@@ -35,9 +36,7 @@ async fn close_at(url: &str, shop: &Shop, ids: &[OrderId]) -> u32 {
 
 /// Returns the number of ranges that were read.
 async fn ranges(shop: &Shop) -> usize {
-    let query = "select 1 from mysql.general_log
-                 where command_type = 'Execute' and argument like 'select order_id, product_sku_id%between%'";
-    shop.texts(query).await.len()
+    shop.executions("select order_id, product_sku_id%between%").await
 }
 
 #[tokio::test(flavor = "multi_thread")]

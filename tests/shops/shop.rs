@@ -42,6 +42,11 @@ impl Shop {
         Self::open_with(world, name, &[]).await
     }
 
+    /// Opens a shop whose server logs its statements for [`Shop::executions`].
+    pub(crate) async fn open_with_log(world: &World, name: &'static str) -> Self {
+        Self::open_with(world, name, &["--general-log", "--log-output=TABLE"]).await
+    }
+
     /// Opens a shop whose server has these options.
     pub(crate) async fn open_with(world: &World, name: &'static str, options: &[&str]) -> Self {
         let folder = std::env::temp_dir().join(format!("overdue-{}-{name}", world.vhost));
@@ -95,6 +100,12 @@ impl Shop {
     pub(crate) async fn status(&self, name: &str) -> u64 {
         let status = sqlx::raw_sql(AssertSqlSafe(format!("show global status like '{name}'")));
         text(&status.fetch_one(&mut self.connect(self.name).await).await.unwrap(), 1).unwrap().parse().unwrap()
+    }
+
+    /// Returns how often prepared statements have run whose text is `like` this pattern.
+    pub(crate) async fn executions(&self, pattern: &str) -> usize {
+        let query = "select 1 from mysql.general_log where command_type = 'Execute' and argument like";
+        self.texts(&format!("{query} '{pattern}'")).await.len()
     }
 
     /// Returns the first column of a query.

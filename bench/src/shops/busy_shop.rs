@@ -96,7 +96,7 @@ impl Turn {
     }
 }
 
-/// Returns the SQL for the second in which an order is due. Only the first orders close; the others wait until the run has ended.
+/// Returns the SQL for the second in which an order is due. Only the first orders are due during the run.
 fn due_second(closing: u32) -> String {
     let position = format!("(id - {})", ORDERS - WAITING + 1);
     let second = format!("({position} div {CLOSED_PER_SECOND})");

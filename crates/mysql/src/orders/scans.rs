@@ -49,8 +49,8 @@ impl<'a> Scan<'a> {
         Ok(scans)
     }
 
-    /// Returns the rows of these orders. The transaction must have one snapshot for all of its queries: otherwise a line
-    /// that is replaced meanwhile could count twice.
+    /// Returns the rows of these orders. The transaction must have one snapshot for all of its queries: otherwise a
+    /// line that is replaced meanwhile could count twice.
     pub(super) async fn read(
         &self,
         transaction: &mut MySqlConnection,
