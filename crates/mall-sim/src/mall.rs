@@ -52,6 +52,11 @@ impl Mall {
         Ok(Self { pool: pool.connect_with(options).await? })
     }
 
+    /// Closes the connections of all clones. A connection that outlives its server would cause a warning in the log.
+    pub async fn disconnect(self) {
+        self.pool.close().await;
+    }
+
     /// Returns true if the database has no tables yet.
     ///
     /// # Errors

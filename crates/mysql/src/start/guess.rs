@@ -80,8 +80,10 @@ impl<'a> Guess<'a> {
             (None, None) => OPEN.to_owned(),
         };
         let is_whole = orders.find(AMOUNT).is_some_and(|column| column.kind.contains("int"));
-        let values: Vec<String> =
-            self.statuses.iter().map(|(value, count)| format!("{value} ({count} orders)")).collect();
+        let counted = |(value, count): &(String, String)| {
+            format!("{value} ({count} order{})", if count == "1" { "" } else { "s" })
+        };
+        let values: Vec<String> = self.statuses.iter().map(counted).collect();
         let statuses = match values.is_empty() {
             true => String::new(),
             false => one_line(&format!(" Values of {status} now: {}", values.join(", "))),

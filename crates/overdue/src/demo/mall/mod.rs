@@ -80,6 +80,7 @@ async fn play_at(args: &Args, server: &Broker, database: ShopDatabaseSettings) -
     }
     let report = sell(args, server, database, &mall).await;
     let deleted = mall.delete_tables().await;
+    mall.disconnect().await;
     let report = report?;
     deleted?;
     Ok(report)
