@@ -1,5 +1,6 @@
 //! Overdue as the demo runs it: all roles in this process.
 
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use book::Audit;
@@ -8,8 +9,8 @@ use database::Purpose;
 use tokio_util::sync::CancellationToken;
 
 use super::args::Args;
+use super::customer_mix;
 use super::gateway::DemoGateway;
-use super::{customer_mix, setup};
 use crate::failure::Failure;
 use crate::output::print;
 use crate::run::{REPORT_EVERY, Roles, SHUTDOWN_TIMEOUT, watch_signals};
@@ -28,6 +29,9 @@ pub(super) struct Deployment {
 
 /// Roles that run in the demo: all except the HTTP API.
 const ROLES: [Role; 5] = [Role::Relay, Role::Worker, Role::Sweep, Role::Webhooks, Role::Console];
+
+/// Address of the console, unless its port is in use.
+const CONSOLE: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 8080);
 
 /// Delay of closes that the audit at the end allows.
 const GRACE: Duration = Duration::from_secs(5);
@@ -60,8 +64,7 @@ impl Deployment {
             timers: TimerSettings::default(),
             webhooks,
         };
-        let address = setup::free_address()?;
-        let http = HttpSettings::of(address, args.management.clone());
+        let http = HttpSettings::preferring(CONSOLE, args.management.clone());
         // The first signal stops the arrival of customers, the second one the process.
         let closing = CancellationToken::new();
         watch_signals(&closing)?;
@@ -75,7 +78,9 @@ impl Deployment {
             roles = Roles::start(&ROLES, &settings, &http, &lane_settings, &shutdown) => roles?,
             () = closing.cancelled() => return Err(Failure::stopped()),
         };
-        print(format_args!("Console: http://{address}/console (until the demo ends)"));
+        if let Some(address) = roles.address {
+            print(format_args!("Console: http://{address}/console (until the demo ends)"));
+        }
         print("Customers place orders. Some pay, some cancel, and Overdue closes the other orders.");
         Ok(Self { roles, shutdown, closing })
     }

@@ -1,6 +1,5 @@
 //! Checks that the demo can run on these servers and does no harm there.
 
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::time::Duration;
 
 use book::{HEARTBEAT_EVERY, ProcessRow, Processes};
@@ -58,15 +57,6 @@ pub(super) async fn check(
     // A demo that was killed leaves orders behind, whose gateways do not exist.
     shop::write_off_trades(&mut *servers::database(database_settings).await?, ORDERS).await?;
     Ok(broker)
-}
-
-/// Returns the address of the console: port 8080 of 127.0.0.1, or another port if that one is in use.
-pub(super) fn free_address() -> Result<SocketAddr, Failure> {
-    let preferred = SocketAddr::from((Ipv4Addr::LOCALHOST, 8080));
-    let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
-    let listener = TcpListener::bind(preferred).or_else(|_| TcpListener::bind(any));
-    let address = listener.and_then(|listener| listener.local_addr());
-    address.map_err(|error| anyhow::anyhow!("no port of 127.0.0.1 is free for the console: {error}").into())
 }
 
 /// Fails for a server on another machine, because the demo must not write thousands of orders into a production

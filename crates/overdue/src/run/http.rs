@@ -61,9 +61,7 @@ pub(super) fn serve(
         readiness = readiness.with_server("shop's database", Box::new(check));
     }
     let health = Monitoring { readiness: Arc::new(readiness), metrics: Arc::new(Metrics::new(registry)) };
-    if let Ok(address) = port.listener.address() {
-        tracing::info!(%address, orders = orders.is_some(), "listening");
-    }
+    tracing::info!(address = %port.address, orders = orders.is_some(), "listening");
     let sampler = Sampler {
         pool: servers::pool(&context.settings.database, 1, Purpose::Shop)?,
         client: vitals,

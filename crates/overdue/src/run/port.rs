@@ -1,4 +1,4 @@
-use std::io::ErrorKind;
+use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 
 use anyhow::anyhow;
@@ -13,7 +13,7 @@ use crate::settings::{HttpSettings, Role};
 /// The port on which the process serves HTTP, and the settings for it.
 pub(super) struct Port {
     pub(super) listener: Listener,
-    address: SocketAddr,
+    pub(super) address: SocketAddr,
     pub(super) token: Option<Token>,
     pub(super) management: Option<Management>,
     pub(super) read_database: Option<DatabaseUrl>,
@@ -37,7 +37,7 @@ impl Port {
             )));
         }
         let (management, read_database) = (settings.management.management()?, settings.read_database()?);
-        let listener = Listener::bind(address).await.map_err(|error| {
+        let (listener, address) = listen(address, settings.allows_other_port).await.map_err(|error| {
             let sentence = format!("cannot listen at {address}: {error}");
             match error.kind() {
                 // Another try may succeed: the program that uses the port may end, and a machine that starts may not
@@ -71,7 +71,36 @@ impl Port {
     }
 }
 
+/// Opens the port, and returns its address. Looking for a free port beforehand would let another process take it.
+async fn listen(address: SocketAddr, allows_other_port: bool) -> io::Result<(Listener, SocketAddr)> {
+    let listener = match Listener::bind(address).await {
+        Err(_) if allows_other_port => Listener::bind(SocketAddr::new(address.ip(), 0)).await?,
+        bound => bound?,
+    };
+    let address = listener.address()?;
+    Ok((listener, address))
+}
+
 /// The name of a role that is served over HTTP.
 fn served_role(role: Role) -> Option<&'static str> {
     matches!(role, Role::Api | Role::Console).then(|| role.name())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::{TcpListener, TcpStream};
+
+    use super::*;
+    use crate::settings::ManagementSettings;
+
+    #[tokio::test]
+    async fn a_preferred_port_that_is_in_use_gives_way_to_another() {
+        let other_program = TcpListener::bind("127.0.0.1:0").unwrap();
+        let preferred = other_program.local_addr().unwrap();
+        let settings = HttpSettings::preferring(preferred, ManagementSettings::default());
+        let port = Port::bind(&settings, &[Role::Console]).await.unwrap().unwrap();
+        assert_eq!(port.address.ip(), preferred.ip());
+        assert_ne!(port.address.port(), preferred.port());
+        TcpStream::connect(port.address).unwrap();
+    }
 }

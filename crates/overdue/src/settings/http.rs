@@ -18,6 +18,9 @@ pub(crate) struct HttpSettings {
     /// timers, with the role `console` also the web console. Default: no HTTP server
     #[arg(long, env = "OVERDUE_LISTEN", value_parser = address, value_name = "ADDRESS:PORT")]
     pub(crate) listen: Option<SocketAddr>,
+    /// Whether another port may be used if that of `listen` is in use.
+    #[arg(skip)]
+    pub(crate) allows_other_port: bool,
     /// Bearer token for requests under /orders and /timers, 16 bytes or more. Required if other machines can connect
     #[arg(long, env = "OVERDUE_API_TOKEN", hide_env_values = true, value_name = "TOKEN")]
     api_token: Option<SecretString>,
@@ -38,9 +41,9 @@ pub(crate) struct HttpSettings {
 }
 
 impl HttpSettings {
-    /// Returns settings that serve HTTP at this address without a token.
-    pub(crate) fn of(address: SocketAddr, management: ManagementSettings) -> Self {
-        Self { listen: Some(address), management, ..Self::default() }
+    /// Returns settings that serve HTTP without a token, at this address or at another port if that one is in use.
+    pub(crate) fn preferring(address: SocketAddr, management: ManagementSettings) -> Self {
+        Self { listen: Some(address), allows_other_port: true, management, ..Self::default() }
     }
 
     pub(crate) fn token(&self) -> Result<Option<Token>, Failure> {

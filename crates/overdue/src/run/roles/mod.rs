@@ -9,6 +9,7 @@ mod sweep;
 mod webhooks;
 mod worker;
 
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use ::webhook::EndpointStates;
@@ -36,6 +37,8 @@ pub(crate) struct Roles {
     pub(crate) names: Vec<&'static str>,
     /// The payment gateways that have settings.
     pub(crate) gateways: Vec<String>,
+    /// Address at which the process serves HTTP.
+    pub(crate) address: Option<SocketAddr>,
     tasks: Tasks,
     metrics: RoleMetrics,
     heartbeat: BackgroundTask,
@@ -91,6 +94,7 @@ impl Roles {
         if let (true, Some(books)) = (context.runs(Role::Sweep), &books) {
             tidying = Some(sweep::start(&context, books, steps.clone(), &mut tasks));
         }
+        let address = served.as_ref().map(|served| served.port.address);
         if let Some(served) = served {
             tasks.spawn(serve(&mut context, served, books, &metrics, vitals.clone())?);
         }
@@ -100,7 +104,7 @@ impl Roles {
         let (roles, gateway_names) = (names.iter().map(|name| (*name).to_owned()).collect(), gateways.names());
         let source = HeartbeatSource { roles, metrics: metrics.clone(), gateways, endpoints };
         let heartbeat = BackgroundTask::spawn(|stop| HeartbeatWriter::new(vitals, source).run(stop));
-        Ok(Self { names, gateways: gateway_names, tasks, metrics, heartbeat, step_log, _tidying: tidying })
+        Ok(Self { names, gateways: gateway_names, address, tasks, metrics, heartbeat, step_log, _tidying: tidying })
     }
 
     /// Logs what was done every `report_every` if anything was, and returns when all roles have ended.
