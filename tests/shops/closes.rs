@@ -1,7 +1,7 @@
 use std::collections::BTreeSet;
 
 use book::{Actor, ItemReply};
-use mysql::{LoadedShopOrder, ShopFile};
+use mysql::LoadedShopOrder;
 use order::OrderStatus;
 use tests::{World, eventually, read};
 
@@ -39,7 +39,7 @@ async fn closes(name: &'static str, table: &str, key: &str) {
     let all = shop.texts(&format!("select {key} from {table} order by 1")).await;
     let ids: Vec<_> = all.iter().map(|text| id(text)).collect();
 
-    let database = shop.database(ShopFile::read(shop.file().as_ref()).unwrap());
+    let database = shop.database();
     let (now, orders) = database.load(&ids).await.unwrap();
     let found = ids.iter().filter_map(|id| match &orders[id] {
         LoadedShopOrder::Order(order) if order.status == OrderStatus::Pending && order.deadline.is_past(now) => {

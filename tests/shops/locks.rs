@@ -1,7 +1,7 @@
 //! Customers hold rows that a close needs.
 
 use book::{Actor, ItemReply};
-use mysql::{CloseResult, ShopDatabase, ShopFile, ShopUrl};
+use mysql::CloseResult;
 use order::OrderId;
 use sqlx::Connection as _;
 use tests::{World, eventually};
@@ -76,9 +76,7 @@ async fn rights_on_the_changed_columns_suffice_for_stock() {
          grant update (lock_stock) on mall.pms_sku_stock to stocker",
     )
     .await;
-    let url = shop.url().replace("root@", "stocker@");
-    let file = ShopFile::read(shop.file().as_ref()).unwrap();
-    let database = ShopDatabase::new(file, Some(ShopUrl::parse(&url.into()).unwrap()), None).unwrap();
+    let database = shop.database_at(&shop.url().replace("root@", "stocker@"));
     assert_eq!(close(&database, &[id("101")]).await, [CloseResult::Closed]);
     world.close().await;
 }
@@ -98,7 +96,7 @@ async fn two_processes_close_orders_with_the_same_stock_side_by_side() {
     )
     .await;
     let ids: Vec<OrderId> = (1001..=1200).map(|number| id(&number.to_string())).collect();
-    let processes = [(); 2].map(|()| shop.database(ShopFile::read(shop.file().as_ref()).unwrap()));
+    let processes = [(); 2].map(|()| shop.database());
     let (odd, even): (Vec<_>, Vec<_>) =
         ids.into_iter().partition(|id| id.as_str().ends_with(['1', '3', '5', '7', '9']));
     let (one, other) = tokio::join!(close(&processes[0], &odd), close(&processes[1], &even));

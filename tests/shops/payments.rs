@@ -6,7 +6,6 @@ use std::time::Duration;
 use book::{Actor, ItemReply, OrderBook, Payment, PaymentOutcome, RemoteOrderTable};
 use database::Purpose;
 use gateway_sim::{Simulator, State};
-use mysql::ShopFile;
 use order::{Money, OrderStatus, Receipt};
 use remote::{RemoteBook, ShopServiceSettings, ShopTables};
 use secrecy::SecretString;
@@ -136,7 +135,7 @@ async fn a_service_of_the_shop_can_record_a_payment() {
         nonce: Arc::new(RandomNonce::default()),
     };
     let client = world.client(4, Purpose::Settle);
-    let tables = ShopTables::new(shop.database(ShopFile::read(shop.file().as_ref()).unwrap()), client.clone())
+    let tables = ShopTables::new(shop.database(), client.clone())
         .recording_payments_by(Some(Arc::new(remote::ShopService::new(&settings, environment).unwrap())));
     let book = RemoteBook::new(Arc::new(tables), RemoteOrderTable::new(client));
     load(&book, &["401"]).await;

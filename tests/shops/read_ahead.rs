@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use book::Actor;
-use mysql::{CloseResult, ShopDatabase, ShopFile};
+use mysql::{CloseResult, ShopDatabase};
 use order::OrderId;
 use tests::{World, eventually};
 
@@ -14,7 +14,7 @@ use crate::shop::{NOW, Shop, add_orders, close, id, load};
 async fn mall(world: &World) -> (Shop, Arc<ShopDatabase>, Vec<OrderId>) {
     let shop = Shop::open_with_log(world, "mall").await;
     add_orders(&shop, 40).await;
-    let database = shop.database(ShopFile::read(shop.file().as_ref()).unwrap());
+    let database = shop.database();
     (shop, database, (1001..=1040).map(|number| id(&number.to_string())).collect())
 }
 
@@ -28,7 +28,7 @@ async fn a_close_has_the_lines_of_the_next_due_orders_read() {
     let world = World::new().await;
     let (shop, _, ids) = mall(&world).await;
     let (book, ids) = (shop.book(&world), ids.iter().map(OrderId::as_str).collect::<Vec<_>>());
-    // This order has ended, so its close reads no lines.
+    // Order 105 has ended, so its close reads no lines.
     let ended = load(&*book, &["105"]).await;
     eventually("the lines are read", async || {
         // On a slow machine, a deadline may pass unnoticed, and the orders get another.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use mysql::{CloseResult, ShopDatabase, ShopFile, ShopUrl};
+use mysql::CloseResult;
 use order::OrderId;
 use tests::{Proxy, World, eventually};
 
@@ -28,9 +28,7 @@ async fn mall(world: &World, order: &str) -> (Shop, Vec<OrderId>) {
 
 /// Closes the orders in a new process, and returns the number of pieces that came back.
 async fn close_at(url: &str, shop: &Shop, ids: &[OrderId]) -> u32 {
-    let (file, url) = (ShopFile::read(shop.file().as_ref()).unwrap(), ShopUrl::parse(&url.to_owned().into()).unwrap());
-    let database = ShopDatabase::new(file, Some(url), None).unwrap();
-    assert_eq!(close(&database, ids).await, vec![CloseResult::Closed; ids.len()]);
+    assert_eq!(close(&shop.database_at(url), ids).await, vec![CloseResult::Closed; ids.len()]);
     shop.texts("select 50000 - lock_stock from pms_sku_stock where id = 202").await[0].parse().unwrap()
 }
 

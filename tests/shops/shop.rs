@@ -158,9 +158,14 @@ impl Shop {
         world.start_command(command)
     }
 
-    pub(crate) fn database(&self, file: ShopFile) -> Arc<ShopDatabase> {
-        let url = ShopUrl::parse(&self.url().into()).unwrap();
-        Arc::new(ShopDatabase::new(file, Some(url), None).unwrap())
+    /// Returns the database as a new process sees it, with the file that comes with Overdue.
+    pub(crate) fn database(&self) -> Arc<ShopDatabase> {
+        self.database_at(&self.url())
+    }
+
+    /// Returns the same for another user, or behind a proxy.
+    pub(crate) fn database_at(&self, url: &str) -> Arc<ShopDatabase> {
+        database(ShopFile::read(self.file().as_ref()).unwrap(), url)
     }
 
     /// Returns the order book of a process over this shop, with the file that comes with Overdue.
@@ -170,9 +175,14 @@ impl Shop {
 
     pub(crate) fn book_by(&self, world: &World, file: ShopFile) -> Arc<dyn OrderBook> {
         let client = world.client(4, Purpose::Settle);
-        let tables = ShopTables::new(self.database(file), client.clone());
+        let tables = ShopTables::new(database(file, &self.url()), client.clone());
         Arc::new(RemoteBook::new(Arc::new(tables), RemoteOrderTable::new(client)))
     }
+}
+
+fn database(file: ShopFile, url: &str) -> Arc<ShopDatabase> {
+    let url = ShopUrl::parse(&url.to_owned().into()).unwrap();
+    Arc::new(ShopDatabase::new(file, Some(url), None).unwrap())
 }
 
 fn text(row: &MySqlRow, column: usize) -> Option<String> {

@@ -51,11 +51,10 @@ pub(crate) async fn read(
         let mut found = Vec::new();
         asked.extend(next.iter().cloned());
         for part in next.chunks(LOAD_MAX) {
-            let values: Vec<Value> = part.iter().filter_map(|id| columns.id(id)).collect();
+            let values = padded_ids(*columns, part);
             if values.is_empty() {
                 continue;
             }
-            let values = padded(values);
             for row in order_rows(connection, file, *columns, &values).await? {
                 let Ok(id) = OrderId::new(&row.at(0).to_string()) else { continue };
                 // A collation may find `a1` for `A1`.

@@ -4,7 +4,7 @@ use order::OrderId;
 
 use super::{FoundOrder, Select, found, is_fault_of_row, select_ids};
 use crate::connection::ShopError;
-use crate::orders::{ShopDatabase, padded, select_orders};
+use crate::orders::{ShopDatabase, padded_ids, select_orders};
 use crate::statement::Query;
 use crate::value::Value;
 
@@ -74,13 +74,13 @@ impl ShopDatabase {
     async fn waiting_among(&self, ids: &[OrderId], select: Select) -> Result<Vec<FoundOrder>, ShopError> {
         let wanted: HashSet<&OrderId> = ids.iter().collect();
         self.read_orders(async |connection, columns| {
-            let values: Vec<Value> = ids.iter().filter_map(|id| columns.id(id)).collect();
+            let values = padded_ids(columns, ids);
             if values.is_empty() {
                 return Ok(Vec::new());
             }
             let mut query = select(&self.file, columns);
             let (id, waiting) = (&self.file.orders.id.text, &self.file.orders.waiting.text);
-            query.text(&format!("({waiting}\n) and {id}\n in (")).values(&padded(values)).text(")");
+            query.text(&format!("({waiting}\n) and {id}\n in (")).values(&values).text(")");
             let rows = query.rows(connection).await?;
             // A collation may find `a1` for `A1`.
             let found = rows.iter().filter_map(|row| found(row, &self.file));

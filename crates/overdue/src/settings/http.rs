@@ -18,7 +18,7 @@ pub(crate) struct HttpSettings {
     /// timers, with the role `console` also the web console. Default: no HTTP server
     #[arg(long, env = "OVERDUE_LISTEN", value_parser = address, value_name = "ADDRESS:PORT")]
     pub(crate) listen: Option<SocketAddr>,
-    /// Whether another port may be used if that of `listen` is in use.
+    /// Permission to use another port if that of `listen` is in use.
     #[arg(skip)]
     pub(crate) allows_other_port: bool,
     /// Bearer token for requests under /orders and /timers, 16 bytes or more. Required if other machines can connect
