@@ -232,8 +232,9 @@ pub(crate) fn line(measurement: &Measurement) -> String {
 
 pub(crate) fn machine_line(machine: &Value) -> String {
     let text = |name: &str| machine[name].as_str().map_or_else(|| machine[name].to_string(), str::to_owned);
+    let redis = machine["redis"].as_str().map_or(String::new(), |version| format!(", Redis {version}"));
     format!(
-        "{} x {}, {} of memory, Linux {}; RabbitMQ {} on Erlang {}, PostgreSQL {}; commit {}. Servers, program and bench share the machine.",
+        "{} x {}, {} of memory, Linux {}; RabbitMQ {} on Erlang {}, PostgreSQL {}{redis}; commit {}. Servers, program and bench share the machine.",
         text("cores"),
         text("cpu"),
         text("memory"),

@@ -119,9 +119,16 @@ impl Servers {
             "rabbitmq": overview["rabbitmq_version"],
             "erlang": overview["erlang_version"],
             "postgresql": database,
+            "redis": redis_version(),
             "commit": commit.map(|output| String::from_utf8_lossy(&output.stdout).trim().to_owned()).unwrap_or_default(),
         })
     }
+}
+
+/// Returns the version of Redis, if it is installed.
+fn redis_version() -> Option<String> {
+    let output = Command::new("redis-server").arg("--version").output().ok()?;
+    String::from_utf8_lossy(&output.stdout).split(' ').find_map(|word| word.strip_prefix("v=")).map(str::to_owned)
 }
 
 /// Returns all processes of the machine.
