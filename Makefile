@@ -2,8 +2,9 @@
 
 # Every target that needs servers brings them up first and runs with their settings.
 LOCAL := scripts/local run
-OVERDUE := target/debug/overdue
 CARGO := cargo
+# Builds the program and the simulator of payment gateways, and prints their folder.
+PROGRAMS := scripts/build --package overdue --package overdue-gateway-sim
 # A first build is faster without, and takes half the disk. To work on the code, set it to 1.
 export CARGO_INCREMENTAL ?= 0
 # Tests wait for deadlines most of their time, so that four a core keep it busy.
@@ -13,7 +14,7 @@ BENCH := scripts/bench
 DEBIAN ?= forky
 
 .DEFAULT_GOAL := help
-.PHONY: help up down status clean env build release package demo test test-all examples faults fuzz test-schedules test-console test-deploy test-failover test-upgrade test-broker-upgrade test-servers test-rabbitmq-4 bench bench-more bench-alternatives bench-quick check fmt definitions
+.PHONY: help up down status clean env program build release package demo test test-all examples faults fuzz test-schedules test-console test-deploy test-failover test-upgrade test-broker-upgrade test-servers test-rabbitmq-4 bench bench-more bench-alternatives bench-quick check fmt definitions
 
 help: ## print this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-20s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -33,23 +34,25 @@ clean: ## stop both servers and delete .local/
 env: ## print the settings that connect to them, as shell exports
 	@scripts/local env
 
+program: ## build the program (development profile) and print its folder, for PATH
+	@$(PROGRAMS)
+
 build: ## build the program and its tests (development profile)
 	$(CARGO) build --bins --tests
 
-release: ## build the program for production: target/release/overdue
-	$(CARGO) build --release --package overdue
+release: ## build the program for production and print its folder
+	@scripts/build --release --package overdue
 
 package: ## build the Debian package, archive, man pages and bill of materials in target/dist
 	scripts/package all
 
 demo: ## simulate a shop for half a minute, and check orders, stock and payments; SHOP=mall has its orders in MariaDB
-	$(CARGO) build --package overdue --package overdue-gateway-sim
 ifeq ($(SHOP),)
-	$(LOCAL) $(OVERDUE) demo
+	programs=$$($(PROGRAMS)) && $(LOCAL) "$$programs/overdue" demo
 else
 	test -n "$$OVERDUE_SHOP_DATABASE_URL$$OVERDUE_SHOP_DATABASE_URL_FILE" || \
 	  scripts/local need mariadbd mariadb-server-core mariadb-client-core
-	scripts/local run-apart $(SHOP) $(OVERDUE) demo --shop $(SHOP)
+	programs=$$($(PROGRAMS)) && scripts/local run-apart $(SHOP) "$$programs/overdue" demo --shop $(SHOP)
 endif
 
 test: build ## run the tests that need only RabbitMQ and PostgreSQL (ten minutes with the build, four without)
@@ -120,8 +123,7 @@ check: ## check formatting, lints, documentation, dependencies and licences
 fmt: ## format the code
 	$(CARGO) fmt --all
 
-definitions: build ## update the files that are generated from the code: topology, users, HTTP API, test vectors
-	$(OVERDUE) topology export >rabbitmq/definitions.json
-	$(OVERDUE) topology users >rabbitmq/users.json
+definitions: ## update the files that are generated from the code: topology, users, HTTP API, test vectors
+	programs=$$(scripts/build --bins --tests) && "$$programs/overdue" vectors docs/vectors && \
+	"$$programs/overdue" topology export >rabbitmq/definitions.json && "$$programs/overdue" topology users >rabbitmq/users.json
 	OVERDUE_WRITE_DEFINITIONS=1 $(CARGO) test --package overdue-api description::
-	$(OVERDUE) vectors docs/vectors
