@@ -1,5 +1,6 @@
 -- Database roles with no more rights than each part needs. Run this file in Overdue's database, as the owner, after
--- `overdue migrate`, and again after an upgrade. If its tables are in a schema of their own, `set search_path = overdue` first. The roles cannot log in. Grant them to users of your own, such as
+-- `overdue migrate`, and again after an upgrade. If its tables are in a schema of their own, `set search_path = overdue` first.
+-- The roles cannot log in. Grant them to users of your own, such as
 --
 --     create user relay_1 password '…' in role overdue_relay;
 --
@@ -28,7 +29,7 @@ grant select on overdue_migrations to overdue_relay, overdue_worker, overdue_api
 grant execute on function overdue_event, overdue_is_id, overdue_order_id, overdue_refuse_copy
     to overdue_worker, overdue_mirror, overdue_webhooks, overdue_operator;
 
--- Relay: publishes the outbox. Of orders it reads status and deadline alone, for metrics.
+-- Relay: publishes the outbox. It reads only the status and deadline of orders, for metrics.
 grant select, update (claimed_until, refused_type, events, data), delete on outbox to overdue_relay;
 grant select, insert, update on parked to overdue_relay;
 
@@ -49,18 +50,18 @@ grant select, insert on order_book to overdue_worker;
 grant select, insert, update, delete on parked to overdue_worker;
 -- Start and sweep: functions find their tables, and the stock of orders that the shop's SQL has changed is corrected.
 grant execute on function overdue_find_tables, overdue_first_start, overdue_settle_revived, overdue_return_freed_stock to overdue_worker;
--- Timers: fires those that are due, and deletes old ones. Commands that come by RabbitMQ arm and cancel.
+-- Timers: fires those that are due, and deletes old ones. Commands from RabbitMQ arm and cancel timers.
 grant select, update (state, fired_at, changed_at), delete on timers to overdue_worker;
 grant execute on function overdue_arm, overdue_cancel to overdue_worker;
 
--- Mirror: where orders are in a service or in tables of the shop (OVERDUE_SHOP_URL, OVERDUE_SHOP_FILE), worker and API keep a row for
--- each. Only there, give their users this role as well: `grant overdue_mirror to worker_1`.
+-- Mirror: if orders are in a service or in tables of the shop (OVERDUE_SHOP_URL, OVERDUE_SHOP_FILE), worker and API keep a row for
+-- each. Only in that case, give their users this role as well: `grant overdue_mirror to worker_1`.
 grant insert (id, status, amount_minor, currency, payment_deadline, created_at, paid_at), update (amount_minor, currency, payment_deadline)
     on orders to overdue_mirror;
 grant select, insert, update, delete on shop_closes to overdue_mirror;
 grant update (searched_to, old_before, old_orders, shop_away_since, shop_problem) on order_book to overdue_mirror;
 
--- Webhooks: looks which endpoints are stopped, stops one that wants nothing more, and announces that.
+-- Webhooks: reads which endpoints are stopped, stops those that answer 410, and publishes the event.
 grant select on overdue_migrations to overdue_webhooks;
 grant select, insert on webhook_endpoints to overdue_webhooks;
 grant insert on outbox to overdue_webhooks;
@@ -68,7 +69,7 @@ grant insert on outbox to overdue_webhooks;
 -- A service that may arm and cancel timers, and nothing else.
 grant execute on function overdue_arm, overdue_cancel to overdue_timers;
 
--- API: creates, pays and cancels orders, closes those that a request finds overdue, and deletes its old answers. Arms timers.
+-- API: creates, pays and cancels orders, closes those that a request finds overdue, and deletes its old responses. Arms timers.
 grant overdue_worker to overdue_api;
 grant update (due_at) on timers to overdue_api;
 grant insert, update (payment_deadline) on orders to overdue_api;
@@ -77,7 +78,7 @@ grant select on order_log to overdue_api;
 grant execute on function overdue_begin_payment to overdue_api;
 grant select, insert, update, delete on api_requests to overdue_api;
 
--- Operator: audit, doctor, order show, refunds. Reads everything, and ends the refunds that needed a person.
+-- Operator: audit, doctor, order show, refunds. Reads everything, and resolves the refunds that need an operator.
 grant select on orders, order_items, inventory, order_log, idempotency_keys, outbox, payments, refunds, api_requests, timers
     to overdue_operator;
 grant execute on function overdue_arm, overdue_cancel to overdue_operator;
@@ -93,20 +94,20 @@ grant execute on function overdue_close_held to overdue_operator;
 grant select, insert, delete on webhook_endpoints to overdue_operator;
 grant insert on outbox to overdue_operator;
 
--- Every process says that it is at work. The one that sweeps deletes what is too old.
+-- Every process stores its heartbeat. The sweep leader deletes old rows.
 grant select, insert, update, delete on processes to overdue_relay, overdue_worker, overdue_webhooks;
 grant select, insert, update on process_minutes to overdue_relay, overdue_worker, overdue_webhooks;
 grant delete on process_minutes to overdue_worker;
--- What happens to orders on their way is written down.
+-- Processes record the steps of each order.
 grant insert on order_trail to overdue_relay, overdue_worker, overdue_webhooks;
 grant select (at), delete on order_trail to overdue_worker;
 grant select on probes to overdue_relay, overdue_worker, overdue_webhooks;
 grant select on processes, process_minutes, probes, order_trail, operator_actions, checks to overdue_operator;
--- What operators did is kept for a year.
+-- Operator actions are kept for a year.
 grant select (id, at, action, state, changed_at), update (state, after, changed_at), delete on operator_actions to overdue_worker;
 
--- Console: what the operator may; and it closes and extends orders, accepts and returns payments, fires timers, has gateways probed, and
--- writes down who did it.
+-- Console: has the operator's rights. It also closes and extends orders, accepts and returns payments, fires timers, requests probes of
+-- gateways, and records each action with its operator.
 grant overdue_operator to overdue_console;
 grant update (payment_deadline, status, paid_at, transaction_id) on orders to overdue_console;
 grant update (available, reserved) on inventory to overdue_console;

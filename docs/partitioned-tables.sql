@@ -1,7 +1,7 @@
 -- Orders, their items and their log in hash partitions by order ID. Run it once, after `overdue migrate` and before the first
 -- order: it replaces the three tables, which must be empty, by partitioned ones with the same columns, checks and indexes.
 -- Statements find rows by order ID, so each touches one partition; vacuum, index maintenance and backup get smaller pieces, and
--- tablespaces can spread them over disks. The number of partitions stays as it is for good: choose it for years to come.
+-- tablespaces can spread them over disks. The number of partitions cannot be changed later, so allow for years of growth.
 
 do $$
 declare

@@ -13,7 +13,7 @@ tests:
           - exp_labels: { severity: critical, job: overdue, instance: a }
             exp_annotations:
               summary: 'A process of Overdue is down'
-              description: 'a returns no metrics. Other processes with the same roles continue, if there are any. Its log says whether it waits for the database; otherwise restart it.'
+              description: 'a returns no metrics. Other processes with the same roles continue, if there are any. Check in its log whether it is waiting for the database; otherwise restart it.'
   - interval: 1m
     input_series:
       - series: 'overdue_orders_past_deadline'
@@ -178,8 +178,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: info }
             exp_annotations:
-              summary: 'Parked messages need a person'
-              description: '2 messages are parked, and for an hour there have always been some. `overdue parked groups` counts them by reason, with advice for each.'
+              summary: 'Parked messages need an operator'
+              description: '2 messages are parked, and the list has not been empty for an hour. `overdue parked groups` counts them by reason, with advice for each.'
   - interval: 1m
     input_series:
       - series: 'overdue_outbox_oldest_age_seconds'
@@ -292,8 +292,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning }
             exp_annotations:
-              summary: 'Refunds need a person'
-              description: '1 refunds are blocked until a person decides. Run `overdue refunds list --state needs_person`.'
+              summary: 'Refunds need an operator'
+              description: '1 refunds are blocked until an operator decides. Run `overdue refunds list --state needs_person`.'
   - interval: 1m
     input_series:
       - series: 'overdue_database_pool_connections{state="used",pool="worker",instance="a"}'

@@ -1,4 +1,4 @@
-# Alerts by severity: `critical` needs a person at once; `warning` and `info` can wait until working hours. alerts.test.yml fires each
+# Alerts by severity: `critical` needs an operator at once; `warning` and `info` can wait until working hours. alerts.test.yml fires each
 # alert on sample series. The scrape job must be named `overdue`.
 groups:
   - name: overdue
@@ -9,7 +9,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: 'A process of Overdue is down'
-          description: '{{ $labels.instance }} returns no metrics. Other processes with the same roles continue, if there are any. Its log says whether it waits for the database; otherwise restart it.'
+          description: '{{ $labels.instance }} returns no metrics. Other processes with the same roles continue, if there are any. Check in its log whether it is waiting for the database; otherwise restart it.'
       - alert: OverdueOrdersPastDeadline
         expr: 'max(overdue_orders_past_deadline) > 0'
         for: 3m
@@ -67,8 +67,8 @@ groups:
         for: 1h
         labels: { severity: info }
         annotations:
-          summary: 'Parked messages need a person'
-          description: '{{ $value }} messages are parked, and for an hour there have always been some. `overdue parked groups` counts them by reason, with advice for each.'
+          summary: 'Parked messages need an operator'
+          description: '{{ $value }} messages are parked, and the list has not been empty for an hour. `overdue parked groups` counts them by reason, with advice for each.'
       - alert: OverdueOutboxStuck
         expr: 'max(overdue_outbox_oldest_age_seconds) > 60'
         for: 2m
@@ -157,8 +157,8 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: 'Refunds need a person'
-          description: '{{ $value }} refunds are blocked until a person decides. Run `overdue refunds list --state needs_person`.'
+          summary: 'Refunds need an operator'
+          description: '{{ $value }} refunds are blocked until an operator decides. Run `overdue refunds list --state needs_person`.'
       - alert: OverduePoolExhausted
         expr: 'overdue_database_pool_connections{state="used"} >= on (instance, pool) overdue_database_pool_connections{state="max"}'
         for: 5m

@@ -67,7 +67,7 @@ async fn a_trade_belongs_to_the_account_where_it_began() {
     for id in [&paid, &unpaid] {
         world.set_deadline(id, 0.0).await;
     }
-    alone.says("no settings of the payment gateway http@").await;
+    alone.says("the payment gateway http@").await;
     assert_eq!((world.status(&paid).await, world.status(&unpaid).await), ("pending".to_owned(), "pending".to_owned()));
     alone.stop().await;
     // With the settings of both, each account is queried about its own trades, and refunds the money that it has.

@@ -152,7 +152,7 @@ async fn after_a_jump_of_the_databases_clock_the_orders_close_at_their_deadlines
     foreign.publish("overdue.due", "30m.timer", b"receipt:1", Default::default()).await;
     process.says("orders cannot be loaded").await;
     process.says("timers cannot be looked up").await;
-    process.says("gives up the lead").await;
+    process.says("stops leading the sweep").await;
     assert!(process.log_text().contains("the database's clock shows"), "{}", process.log_text());
     let differs = async || readyz().await.1.contains("the database's clock shows");
     eventually("it is not ready", differs).await;

@@ -207,8 +207,8 @@ async fn the_audit_names_every_way_in_which_money_was_lost() {
                     ('short', 'wechat', 'short', 'none', 'open', null, null, null, now()),
                     ('for-nothing', 'wechat', 'for-nothing', 'none', 'open', null, null, null, now());
              insert into refunds (refund_no, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason, state, created_at)
-             values ('unplaced-1', 'x', 'http', 'x', null, null, null, 'the money cannot be placed', 'needs_person', now()),
-                    ('unplaced-2', 'x', 'http', 'x', 't', 1, 'CNY', 'the money cannot be placed', 'needs_person', now()),
+             values ('unplaced-1', 'x', 'http', 'x', null, null, null, 'the payment cannot be assigned to an order', 'needs_person', now()),
+                    ('unplaced-2', 'x', 'http', 'x', 't', 1, 'CNY', 'the payment cannot be assigned to an order', 'needs_person', now()),
                     ('overdue-partly', 'x', 'wechat', 'x', 't', 1, 'CNY', 'late', 'requested', now() - interval '2 hours');
              insert into parked (reason, orders, routing_key, body, fingerprint, first_at, last_at)
              select reason, array[id], '1s.gateway', 'x', id::bytea, now() - interval '1 hour', now() - interval '1 hour'

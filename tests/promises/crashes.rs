@@ -125,7 +125,7 @@ async fn a_second_signal_ends_at_once_and_loses_nothing() {
     stopped.terminate().await;
     stopped.says("stopping: the roles finish").await;
     // Signals that come together count as one, so the second is sent until it is heard.
-    while !stopped.log_text().contains("second signal: ending at once") {
+    while !stopped.log_text().contains("second signal: exiting at once") {
         stopped.terminate().await;
         tokio::time::sleep(std::time::Duration::from_millis(50)).await;
     }
@@ -149,7 +149,7 @@ async fn what_cannot_be_finished_in_time_is_given_up_with_its_own_exit_code() {
     eventually("a batch is in hand", async || world.waiting_for_locks().await == 1).await;
     stopped.terminate().await;
     assert_eq!(stopped.ended().await.code(), Some(5), "{}", stopped.log_text());
-    assert!(stopped.log_text().contains("unfinished messages come again"));
+    assert!(stopped.log_text().contains("unfinished messages are delivered again"));
     gate.open().await;
     let worker = world.worker();
     world.becomes(&order.id, "closed").await;

@@ -217,7 +217,7 @@ async fn a_connection_whose_server_takes_no_writes_any_more_is_dialled_anew() {
     eventually("tokio-postgres dials anew", async || tokio_process().await.unwrap().get::<_, i32>(0) != first.1).await;
     world.execute(&format!("alter database {} set default_transaction_read_only = on", world.vhost)).await;
     world.disconnect_everybody().await;
-    let tells = |error: String| error.contains("takes no writes");
+    let tells = |error: String| error.contains("does not accept writes");
     eventually("sqlx tells why", async || sqlx_process().await.is_err_and(|error| tells(error.to_string()))).await;
     let told = async || tokio_process().await.is_err_and(|error| tells(error.to_string()));
     eventually("tokio-postgres tells why", told).await;

@@ -57,7 +57,7 @@ async fn a_table_that_hides_one_of_ours_by_the_search_path_is_named_at_the_start
     let refused = run("shop,public").await;
     let text = String::from_utf8_lossy(&refused.stderr);
     assert_eq!(refused.status.code(), Some(4), "{text}");
-    assert!(text.contains("leads to the table shop.payments") && text.contains("`?search_path=public`"), "{text}");
+    assert!(text.contains("resolves to the table shop.payments") && text.contains("`?search_path=public`"), "{text}");
     assert_eq!(run("public,shop").await.status.code(), Some(0));
     world.close().await;
 }

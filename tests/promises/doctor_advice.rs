@@ -39,14 +39,14 @@ async fn a_database_that_takes_no_writes_is_named() {
     let mut admin = PgConnection::connect(&world.database_url).await.unwrap();
     let set = format!("alter database {database} set default_transaction_read_only = on");
     sqlx::query(AssertSqlSafe(set)).execute(&mut admin).await.unwrap();
-    finds(&world, "database", "takes no writes").await;
+    finds(&world, "database", "does not accept writes").await;
     let process = world.start(&["run"]);
-    process.says("takes no writes").await;
+    process.says("does not accept writes").await;
     let reset =
         format!("set transaction_read_only = off; alter database {database} reset default_transaction_read_only");
     sqlx::raw_sql(AssertSqlSafe(reset)).execute(&mut admin).await.unwrap();
     process.says("running").await;
     process.stop().await;
-    is_gone(&world, "database", "takes no writes").await;
+    is_gone(&world, "database", "does not accept writes").await;
     world.close().await;
 }

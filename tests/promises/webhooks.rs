@@ -140,7 +140,7 @@ async fn while_every_event_is_refused_none_is_parked_and_an_endpoint_may_name_it
         Reply::status(if received.header("content-type") == "application/json" { 204 } else { 415 })
     });
     announce(&world, (0..12).map(|number| format!("e-{number}"))).await;
-    process.says("an endpoint is given up for a while").await;
+    process.says("deliveries to an endpoint are paused").await;
     let again = async || receiver.received().len() > 2 + 2 * 12 + 3;
     eventually("some have come again", again).await;
     let foreign = world.foreign().await;

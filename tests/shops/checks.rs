@@ -74,7 +74,7 @@ async fn each_changed_row_is_shown_like_a_difference() {
     }
     let (code, text) = bench.check_as(&bench.shop.url(), &["1003", "1004", "9"]).await;
     assert_eq!(code, Some(1), "{text}");
-    for found in ["not due before 2099", "order 1004 does not wait", "there is no order 9"] {
+    for found in ["not due before 2099", "order 1004 is not waiting", "there is no order 9"] {
         assert!(text.contains(found), "{found} in {text}");
     }
     bench.close().await;
@@ -175,7 +175,7 @@ async fn mistakes_in_the_database_are_named_with_their_cure() {
     bench.shop.execute("insert into oms_order select * from oms_order where id = 101").await;
     bench.finds(None, &["order 101 cannot be closed", "two rows with this ID"]).await;
     bench.shop.execute("update oms_order set status = 4").await;
-    bench.finds(None, &["no order waits", "without paying"]).await;
+    bench.finds(None, &["no order is waiting", "without paying"]).await;
     bench.close().await;
 }
 
@@ -252,7 +252,7 @@ async fn payments_are_examined_as_well_as_closes() {
     let mut bench = Bench::open("mall").await;
     let whole = bench.file.clone();
     bench.edit("unqueried_gateways = [\"alipay\"]", "");
-    bench.finds(None, &["\"alipay\", whose settings are not given here", "unqueried_gateways = [\"alipay\"]"]).await;
+    bench.finds(None, &["\"alipay\", which is not configured here", "unqueried_gateways = [\"alipay\"]"]).await;
     for (set, words) in [
         ("status = 1", "order 101 does not meet `paid` after its payment"),
         ("status = 1, payment_time = :paid_on", "there is no parameter `:paid_on`"),

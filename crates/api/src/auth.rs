@@ -43,14 +43,15 @@ fn foreign(headers: &HeaderMap) -> Option<String> {
     let host = text("host").unwrap_or_default();
     if !is_loopback(&host) {
         return Some(format!(
-            "without a token (OVERDUE_API_TOKEN) Overdue serves only this machine, under its own name, not {:?}: call 127.0.0.1, localhost or [::1]",
+            "without a token (OVERDUE_API_TOKEN) Overdue accepts only local host names, not {:?}: use 127.0.0.1, localhost or [::1]",
             host.chars().take(100).collect::<String>()
         ));
     }
     let page = text("origin").filter(|origin| origin.split_once("://").is_none_or(|(_, from)| from != host));
     let elsewhere = text("sec-fetch-site").is_some_and(|site| site != "same-origin" && site != "none");
-    (page.is_some() || elsewhere)
-        .then(|| "without a token (OVERDUE_API_TOKEN) Overdue serves no web pages of other sites".to_owned())
+    (page.is_some() || elsewhere).then(|| {
+        "without a token (OVERDUE_API_TOKEN) Overdue rejects requests from web pages of other sites".to_owned()
+    })
 }
 
 fn is_loopback(host: &str) -> bool {

@@ -87,7 +87,7 @@ impl utoipa::Modify for Refusals {
         let is_health = |operation: &&mut Operation| operation.tags.iter().flatten().any(|tag| tag == "health");
         for operation in operations.filter(|operation| !is_health(operation)) {
             operation.responses.responses.extend([
-                ("4XX".to_owned(), refusal("The request was refused; `detail` says why")),
+                ("4XX".to_owned(), refusal("The request was refused; `detail` has the reason")),
                 ("5XX".to_owned(), refusal("The request failed; it may succeed later")),
             ]);
         }

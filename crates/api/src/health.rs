@@ -95,8 +95,8 @@ pub(crate) async fn healthz() -> &'static str {
 
 /// Returns 200 if the process and the servers that it needs are working.
 #[cfg_attr(test, utoipa::path(get, path = "/readyz", tag = "health",
-    responses((status = 200, description = "The process and its servers work", body = String),
-              (status = 503, description = "The process cannot do its work now",
+    responses((status = 200, description = "The process is ready, and its servers are available", body = String),
+              (status = 503, description = "The process is not ready",
                body = Problem, content_type = "application/problem+json"))))]
 pub(crate) async fn readyz(State(readiness): State<Arc<Readiness>>) -> Response {
     match readiness.check().await {

@@ -90,7 +90,7 @@ pub(crate) fn require_key(headers: &HeaderMap) -> Result<(), Problem> {
         Some(_) => Ok(()),
         None => Err(Problem::new(
             ProblemKind::IdempotencyKeyMissing,
-            "this request needs the header Idempotency-Key: a value that you choose anew for each new request, such as a UUID",
+            "this request needs the header Idempotency-Key: a unique value for each new request, such as a UUID",
         )),
     }
 }

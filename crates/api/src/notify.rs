@@ -28,7 +28,7 @@ pub(crate) async fn notify(
     match service.notifications.take(&gateway, &headers, &body).await {
         Ok(NotificationOutcome::Credited(id, PaymentOutcome::Unchanged)) => {
             // A trigger of the shop may have prevented the change, so the gateway should try again.
-            tracing::warn!(order = %id, gateway, "a payment could not be credited");
+            tracing::warn!(order = %id, gateway, "a payment could not be recorded for its order");
             Err(Problem::new(ProblemKind::NotCredited, "the order could not be changed; send the notification again"))
         }
         Ok(outcome) => {

@@ -53,7 +53,7 @@ impl<const REQUIRED: bool> IntoParams for KeyHeader<REQUIRED> {
         };
         let key = ObjectBuilder::new().schema_type(of_type).min_length(Some(1)).max_length(Some(KEY_BYTES_MAX));
         let parameter = ParameterBuilder::new().name("Idempotency-Key").parameter_in(ParameterIn::Header);
-        let description = "Key that you choose anew for each new request, such as a UUID. A repeated request with the \
+        let description = "Unique key for each new request, such as a UUID. A repeated request with the \
                            same key takes effect once, and returns the stored response";
         let parameter = parameter.required(required).description(Some(description));
         vec![parameter.schema(Some(key.pattern(Some("^[!-~]+$")))).build()]

@@ -47,7 +47,7 @@ pub(crate) struct TimerQuery {
 /// only if it has not changed since. With `If-None-Match: *`, it is armed only if it does not exist.
 #[cfg_attr(test, utoipa::path(put, path = "/timers/{kind}/{subject}", request_body = ArmTimer, tag = "timers", security(("bearer" = [])),
     params(PathTimer, ("If-Match" = Option<String>, Header), ("If-None-Match" = Option<String>, Header)),
-    responses((status = 200, description = "The timer was moved, or is the same", body = TimerView),
+    responses((status = 200, description = "The timer was moved, or is unchanged", body = TimerView),
               (status = 201, body = TimerView, description = "The timer did not exist before"))))]
 pub(crate) async fn arm(
     State(service): State<Arc<OrderService>>,

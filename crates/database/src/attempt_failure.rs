@@ -31,9 +31,9 @@ impl AttemptFailure {
 
     pub(crate) fn wrong_target(target: Target) -> Self {
         let reason = if target == Target::Primary {
-            "the server takes no writes: it is a standby, or read-only"
+            "the server does not accept writes: it is a standby, or read-only"
         } else {
-            "the server takes writes, but a standby is required"
+            "the server accepts writes, but a standby is required"
         };
         Self::new(false, reason.to_owned())
     }

@@ -77,7 +77,7 @@ impl Connector {
         let target = match (purpose.target(), url.target) {
             (Target::Primary, None | Some(Target::Any | Target::Primary)) => Target::Primary,
             (Target::Primary, Some(Target::Standby)) => {
-                let reason = "target_session_attrs requires a server that takes no writes";
+                let reason = "target_session_attrs requires a read-only server";
                 return Err(DatabaseError::BadUrl(reason.to_owned()));
             }
             (own, theirs) => theirs.unwrap_or(own),
@@ -143,7 +143,7 @@ impl Connector {
         let state = connection.texts(&self.state).await.map_err(|failure| RecycleError::message(failure.reason))?;
         let (read_only, policies) = read_state(state);
         if !self.target.is(read_only) {
-            return Err(RecycleError::message("the server accepts writes now, or rejects them"));
+            return Err(RecycleError::message("the server has switched between read-write and read-only"));
         }
         if &policies != connection.policies() {
             return Err(RecycleError::message("row security was changed"));

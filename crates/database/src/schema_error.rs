@@ -42,7 +42,7 @@ pub enum SchemaError {
     Encoding(OtherEncoding),
     /// The search path leads to another table first, such as an empty copy.
     #[error(
-        "the search path ({search_path}) leads to the table {found}, but the table {own} belongs to Overdue: name only its schema in the database URL (`?search_path={schema}`), or rename the other table"
+        "the search path ({search_path}) resolves to the table {found}, but Overdue's table is {own}: name only its schema in the database URL (`?search_path={schema}`), or rename the other table"
     )]
     Shadowed {
         /// Table that statements would use.
@@ -59,7 +59,7 @@ pub enum SchemaError {
     Foreign(String),
     /// The schema has a table or view `orders` that is not Overdue's.
     #[error(
-        "the database has a table or view `orders` of its own, and Overdue has made no tables here yet. There are two ways. Keep Overdue's tables apart in a schema: run `create schema overdue`, and add `?search_path=overdue` to the database URL of every process. Or let Overdue work on your own orders: create its tables in such a schema first, then replace `orders`, `order_items` and `inventory` by views, as docs/own-tables.md describes"
+        "the database has a table or view `orders` of its own, and Overdue has not created its tables here yet. There are two options. Keep Overdue's tables apart in a schema: run `create schema overdue`, and add `?search_path=overdue` to the database URL of every process. Or let Overdue work on your own orders: create its tables in such a schema first, then replace `orders`, `order_items` and `inventory` by views, as docs/own-tables.md describes"
     )]
     ForeignOrders,
     /// A migration failed and was rolled back.

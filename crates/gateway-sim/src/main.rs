@@ -10,9 +10,9 @@ use overdue_gateway_sim::{Keys, Simulator};
 /// Simulates payment gateways on this machine. Prints the settings with which `overdue` uses them, and serves on
 /// 127.0.0.1 until it is stopped.
 ///
-/// Customers and mishaps are controlled by HTTP calls under /sim: `POST /sim/trades/{no}` with
+/// Customers and faults are controlled by HTTP calls under /sim: `POST /sim/trades/{no}` with
 /// `{"amount_minor":1999,"currency":"CNY"}` opens a trade, `POST /sim/trades/{no}/pay` pays it, `POST
-/// /sim/trades/{no}/plan` with `[[{"query":1},"pay_after"]]` plans a mishap for a call, `POST /sim/outage` with
+/// /sim/trades/{no}/plan` with `[[{"query":1},"pay_after"]]` plans a fault for a call, `POST /sim/outage` with
 /// `{"error":[503,"SYSTEM_ERROR"]}` or `null` applies one to all calls or ends that, `POST /sim/delay` with
 /// milliseconds delays all calls, `GET /sim/ledger` and `GET /sim/statistics` return the true state.
 #[derive(Parser)]

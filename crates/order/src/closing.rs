@@ -142,9 +142,7 @@ pub fn next_step(payment: &PaymentFacts, rules: &CloseRules, answer: &GatewayAns
                     Verdict::Later { at, why: RetryReason::NotClosable }
                 })
             }
-            CloseOutcome::NotFound => {
-                unclear("the gateway had the trade when it was queried, but not when it was to be closed")
-            }
+            CloseOutcome::NotFound => unclear("the gateway found the trade for the query, but not for the close"),
         },
     }
 }

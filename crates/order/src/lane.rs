@@ -16,7 +16,7 @@ pub enum BadLane {
     #[error("{0:?} is not a lane: give a whole number and a unit (ms, s, m, h, d), such as 30m")]
     NotALane(String),
     /// The TTL is less than 1 ms or more than [`Lane::TTL_MAX`].
-    #[error("a lane's TTL must lie between 1 ms and 365 days, {0} does not")]
+    #[error("a lane's TTL must be between 1 ms and 365 days, not {0}")]
     OutOfRange(String),
 }
 

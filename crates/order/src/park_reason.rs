@@ -225,7 +225,7 @@ impl ParkReason {
                 "If the payment was made through an application that is not configured, add it to OVERDUE_WECHAT_APPID of every process, then requeue. Otherwise run `overdue order accept-payment` or `overdue order return-payment`; if orders are in your own service, settle the order there."
             }
             Self::RefundedAtGateway => {
-                "If the shop keeps what is left, run `overdue order accept-payment`. Otherwise cancel the order (`overdue order cancel`), then run `overdue refunds resolve` for its row in `overdue refunds list --state needs_person`."
+                "If the shop keeps the remaining amount, run `overdue order accept-payment`. Otherwise cancel the order (`overdue order cancel`), then run `overdue refunds resolve` for its row in `overdue refunds list --state needs_person`."
             }
             Self::AccountGone => {
                 "Look the payment up in the records of the account. If it was made, extend the order's deadline and mark the order as paid; otherwise cancel it (`overdue order cancel`)."

@@ -20,7 +20,7 @@ pub(crate) async fn register_services(
         ServiceKind::OrderService => "order service",
     };
     Err(Failure::settings(format!(
-        "this database is a copy of {owner}, which uses the same {what}: {}. In a copy for tests, set others. If this database has replaced the other one, as after a restore, run `overdue topology claim`",
+        "this database is a copy of {owner}, which uses the same {what}: {}. In a copy for tests, configure different ones. If this database has replaced the other one, as after a restore, run `overdue topology claim`",
         names.join(", ")
     )))
 }

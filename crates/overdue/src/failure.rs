@@ -43,8 +43,8 @@ pub(crate) const EXIT_CODES: &str = "Exit codes:
   1  a check failed, or an order or an ID was refused
   2  a setting or an argument is invalid
   3  a server refused access or cannot be reached; `run` waits for servers that cannot be reached
-  4  schema or topology does not fit this version, or another deployment owns the virtual host
-  5  the time to stop ran out before all work was finished (unfinished messages are delivered again)
+  4  schema or topology does not match this version, or another deployment owns the virtual host
+  5  the shutdown timeout expired before all work was finished (unfinished messages are delivered again)
  10  any other error";
 
 impl Failure {

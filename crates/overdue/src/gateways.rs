@@ -84,7 +84,7 @@ pub(crate) async fn agree(
     let unknown = registered.iter().find(|known| known.is_default && !gateways.names().contains(&known.name));
     match unknown {
         Some(known) if takes_any_order => Err(Failure::settings(format!(
-            "orders without a row in `payments` are paid at {}, as every process has it, and this process has no settings of that gateway: it could settle none of them. Give it those settings, or, for all processes, run `overdue gateway default none`",
+            "orders without a row in `payments` are paid at {} for all processes, but this process has no settings for that gateway, so it could not settle them. Give it those settings, or, for all processes, run `overdue gateway default none`",
             known.name
         ))),
         _ => Ok(()),
@@ -127,7 +127,7 @@ fn wechat(settings: &WeChatSettings, environment: &Environment) -> Result<Option
         }
         (None, None) => {}
         _ => {
-            let advice = "OVERDUE_WECHAT_PUBLIC_KEY_FILE and OVERDUE_WECHAT_PUBLIC_KEY_ID come together";
+            let advice = "OVERDUE_WECHAT_PUBLIC_KEY_FILE and OVERDUE_WECHAT_PUBLIC_KEY_ID must be set together";
             return Err(Failure::settings(advice.to_owned()));
         }
     }

@@ -72,7 +72,7 @@ pub(crate) async fn check_columns(client: &Client) -> Result<(), Failure> {
     if unfit.is_empty() {
         return Ok(());
     }
-    let error = anyhow::anyhow!("{}; docs/own-tables.md says what the columns must be", unfit.join("; "));
+    let error = anyhow::anyhow!("{}; docs/own-tables.md lists the required columns", unfit.join("; "));
     Err(Failure::new(Kind::Mismatch, error))
 }
 

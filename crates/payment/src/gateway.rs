@@ -271,7 +271,7 @@ impl GatewayFault {
         let hint = skew.map_or_else(String::new, |skew| {
             let way = if skew.is_negative() { "behind" } else { "ahead of" };
             let seconds = skew.abs().as_seconds_f64().round();
-            format!("; the clock of this machine is {seconds} s {way} the gateway's: set it by NTP")
+            format!("; the clock of this machine is {seconds} s {way} the gateway's: synchronize it by NTP")
         });
         Self::Unauthenticated(detail + &hint)
     }

@@ -174,7 +174,7 @@ impl Service {
             return all(CLOSE_RULES, &Verdict::NotOffered(why.to_owned()));
         }
         if are("too_early") {
-            return skipped(CLOSE_RULES, "the trade is too young to be closed: name an older one");
+            return skipped(CLOSE_RULES, "the gateway does not close trades that are this new: name an older one");
         }
         let kept = [
             self.close(trade_no, outcomes).await,
@@ -227,7 +227,7 @@ impl Service {
         let outcome = outcome(&self.try_close(trade_no, &self.key()).await?)?;
         is("outcome", &outcome, &["already_paid", "unsupported"])?;
         let after = self.paid(trade_no).await?;
-        if before == after { Ok(()) } else { Err("the trade has changed afterwards".to_owned()) }
+        if before == after { Ok(()) } else { Err("the trade was changed by the close".to_owned()) }
     }
 
     fn refund_no(&self) -> String {

@@ -235,7 +235,7 @@ impl Outbox {
             Err(error) if error.is_refusal() => {
                 self.trail.pause();
                 if let Some(more) = self.warnings.lets_through("trail") {
-                    tracing::warn!(%error, more, "the trail of sent orders cannot be written down");
+                    tracing::warn!(%error, more, "the history of published orders cannot be recorded");
                 }
                 Ok(())
             }

@@ -41,7 +41,7 @@ impl Reconciler<'_> {
         }
         let mut left = self.record_own_closes(&closed, reported).await?;
         left.extend(self.closed_before(&pending).await?);
-        self.table.set_statuses(&ended, "as the shop has it").await?;
+        self.table.set_statuses(&ended, "status reported by the shop").await?;
         if !ended_here.is_empty() {
             left.extend(self.reload_ended(&ended_here, kept).await?);
         }
@@ -84,7 +84,7 @@ impl Reconciler<'_> {
             let here = kept.get(&closing.id)?.facts.status;
             Some((closing.id, here, OrderStatus::Pending))
         }));
-        self.table.set_statuses(&others, "as the shop has it, once more").await?;
+        self.table.set_statuses(&others, "status reported by the shop after a reload").await?;
         Ok(left)
     }
 
@@ -110,7 +110,7 @@ impl Reconciler<'_> {
                     if facts.status == OrderStatus::Pending && facts.deadline == closing.deadline =>
                 {
                     let why =
-                        "the order was opened again with the deadline on which it was closed: give it another deadline";
+                        "the order was opened again with the deadline at which it was closed: give it another deadline";
                     ItemReply::Refused(why.to_owned())
                 }
                 verdict => reply_to_load(verdict),

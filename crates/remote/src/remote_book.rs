@@ -156,7 +156,7 @@ impl RemoteBook {
                     && known.state == PaymentState::Paid
             };
             if order.facts.status == OrderStatus::Pending && order.facts.payments.iter().any(is_made) {
-                let why = "the order was opened again while the refund of its payment needs a person: settle the refund first";
+                let why = "the order was opened again while the refund of its payment needs an operator: settle the refund first";
                 stuck.insert(payment.id.clone(), ItemReply::Refused(why.to_owned()));
             }
         }
@@ -305,7 +305,7 @@ impl OrderBook for RemoteBook {
         let reconciler = Reconciler { shop: &*self.shop, table: &self.table, begun: self.begun.as_ref() };
         let left = reconciler.agree(&reported, &kept).await?;
         // Orders that no longer exist at the shop must not stay open in Overdue's table.
-        self.table.set_statuses(&gone, "the shop has no such order any more").await?;
+        self.table.set_statuses(&gone, "the order has disappeared from the shop").await?;
         for (id, mut loaded) in kept {
             let facts = &reported[&id];
             (loaded.facts.status, loaded.facts.deadline) = (facts.status, facts.deadline);

@@ -78,7 +78,7 @@ pub enum OrderError {
     },
     /// A view over a shop's own tables shows several rows for one key.
     #[error(
-        "{relation} has more than one row for {key}, so nothing was changed; docs/own-tables.md says how to write the view"
+        "{relation} has more than one row for {key}, so nothing was changed; docs/own-tables.md explains how to write the view"
     )]
     DuplicateRows {
         /// Name of the view: `orders` or `inventory`.

@@ -121,7 +121,7 @@ pub async fn accept_rest_in(
     let paid_minor = rest_minor.or(payment.amount_minor);
     let paid = match (paid_minor, &payment.currency) {
         (Some(minor), Some(currency)) => format!("{minor} {currency}"),
-        _ => "of an amount that the gateway did not tell".to_owned(),
+        _ => "of an amount that the gateway did not report".to_owned(),
     };
     let reason = format!("payment {paid} accepted: {}", decision.reason);
     log(transaction, id, Some(OrderStatus::Pending), OrderStatus::Paid, &reason, decision.operator.as_ref()).await?;

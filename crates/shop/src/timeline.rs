@@ -61,7 +61,7 @@ pub async fn timeline(connection: &mut PgConnection, id: &OrderId) -> Result<Vec
     .fetch_all(&mut *connection)
     .await?;
     for (at, gateway, trade_no) in missing_trades {
-        let detail = format!("the gateway knew no trade {trade_no}");
+        let detail = format!("the gateway did not find the trade {trade_no}");
         entries.push(of_gateway(at, "trade not found", detail, &gateway));
     }
     let refunds: Vec<RefundRow> = sqlx::query_as(

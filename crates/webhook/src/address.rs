@@ -32,14 +32,13 @@ fn check_resolved(name: &str, found: &[SocketAddr], allows_private: bool) -> io:
 }
 
 /// Text about a private address that the settings do not allow.
-pub(crate) const PRIVATE: &str =
-    "which is no public address: Overdue sends nothing there, unless the endpoint has the setting allow_private = true";
+pub(crate) const PRIVATE: &str = "which is not a public address: Overdue does not send requests there, unless the endpoint has the setting allow_private = true";
 
 /// Returns the reason why Overdue does not connect to an address, or `None` if it does. Link-local addresses are always
 /// refused, because clouds serve the credentials of their machines there.
 pub(crate) fn refusal(address: IpAddr, allows_private: bool) -> Option<String> {
     let why = if is_link_local(address) {
-        "which is link-local: Overdue never sends anything there"
+        "which is link-local: Overdue never sends requests there"
     } else if !allows_private && !is_public(address) {
         PRIVATE
     } else {

@@ -124,7 +124,7 @@ fn check_url(url: &Url, allows_private: bool) -> Result<(), BadEndpoint> {
     match url.scheme() {
         "https" => {}
         "http" if is_here && !allows_private => {
-            return Err(BadEndpoint::BadUrl(format!("it leads to this machine, {PRIVATE}")));
+            return Err(BadEndpoint::BadUrl(format!("it points to this machine, {PRIVATE}")));
         }
         "http" if is_here => {}
         "http" => return bad("http only for this machine (127.0.0.1, localhost); https for all others"),
@@ -137,7 +137,7 @@ fn check_url(url: &Url, allows_private: bool) -> Result<(), BadEndpoint> {
         return bad("it contains a fragment (#…), which is never sent");
     }
     match address.and_then(|address| refusal(address, allows_private)) {
-        Some(why) => Err(BadEndpoint::BadUrl(format!("it leads to {why}"))),
+        Some(why) => Err(BadEndpoint::BadUrl(format!("it points to {why}"))),
         None => Ok(()),
     }
 }
@@ -209,11 +209,11 @@ mod tests {
             ("ftp://shop.example/", "neither https"),
             ("https://user:secret@shop.example/", "a user name or password"),
             ("https://shop.example/#x", "fragment"),
-            ("https://10.0.0.1/", "no public address"),
+            ("https://10.0.0.1/", "not a public address"),
             ("https://169.254.169.254/latest/meta-data", "link-local"),
-            ("http://localhost:8080/", "no public address"),
-            ("https://[::1]/", "no public address"),
-            ("http://127.0.0.1:8080/", "no public address"),
+            ("http://localhost:8080/", "not a public address"),
+            ("https://[::1]/", "not a public address"),
+            ("http://127.0.0.1:8080/", "not a public address"),
         ] {
             let Err(BadEndpoint::BadUrl(text)) = endpoint("shop", url, &["#"]) else { panic!("{url}") };
             assert!(text.contains(words) && !text.contains("secret"), "{url}: {text}");

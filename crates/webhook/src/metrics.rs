@@ -68,7 +68,7 @@ impl WebhookMetrics {
     pub fn register(&self, registry: &mut Registry) {
         let help = "Deliveries to endpoints, by their outcome";
         registry.register("webhook_deliveries", help, self.deliveries.clone());
-        let help = "1 if the endpoint's circuit is open, so that it only receives a probe now and then, else 0";
+        let help = "1 if the endpoint's circuit is open, so that it only receives periodic probes, else 0";
         registry.register("webhook_circuit_open", help, self.circuits.clone());
         let help = "1 if the endpoint is stopped until an operator resumes it, else 0";
         registry.register("webhook_endpoint_stopped", help, self.stopped.clone());

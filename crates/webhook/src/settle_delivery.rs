@@ -147,7 +147,7 @@ impl Dispatcher {
         let endpoint = &self.client.endpoint().name;
         let Some(delay) = delay_after(attempts.made, *retry_after) else {
             let (made, event) = (attempts.made, message.event_id());
-            tracing::error!(endpoint, event, why, made, "an event was not delivered in any attempt; it is parked");
+            tracing::error!(endpoint, event, why, made, "all attempts to deliver an event failed; it is parked");
             let follow_up = Some(message.parked(ParkReason::WebhookExhausted, why, &attempts));
             return Consequence { outcome: DeliveryOutcome::Exhausted, follow_up, goes_on };
         };
@@ -168,7 +168,7 @@ impl Dispatcher {
         // An endpoint that refuses an event answers, and may accept the next one.
         let probe_in = if *is_final { self.probe_interval.min(REFUSAL_PAUSE) } else { self.probe_interval };
         if self.circuit.failed(now, probe_in) {
-            tracing::error!(endpoint, why, "an endpoint is given up for a while; its events wait in its queue");
+            tracing::error!(endpoint, why, "deliveries to an endpoint are paused; its events wait in its queue");
             self.metrics.circuit(endpoint, true);
         }
         self.state.failed(why);

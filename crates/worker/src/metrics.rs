@@ -38,7 +38,7 @@ metrics_table! {
         pub gateway_faults: Counter = "Calls to payment gateways that returned no usable answer",
         pub gateway_calls_in_flight: Gauge = "Calls to payment gateways that are in progress",
         pub gateway_circuits_open: Gauge = "Open circuit breakers of payment gateways",
-        pub refunds_arrived: Counter = "Refunds of late payments that have arrived",
+        pub refunds_arrived: Counter = "Refunds of late payments that have succeeded",
         pub consumers: Gauge = "Open subscriptions to due queues",
         pub sweep_leader: Gauge = "1 if this process leads the sweep, otherwise 0",
         pub sweep_rounds: Counter = "Rounds that the sweep has finished",

@@ -314,7 +314,7 @@ async fn a_check_runs_once_at_a_time_and_ends_when_its_process_is_to_stop() {
     stage.process.terminate().await;
     assert!(stage.process.ended().await.success());
     let ended =
-        "select count(*) from operator_actions where state = 'failed' and after = 'the process was told to stop'";
+        "select count(*) from operator_actions where state = 'failed' and after = 'the process is shutting down'";
     assert_eq!(world.number(ended).await, 1);
     sqlx::raw_sql("rollback").execute(&mut *locked).await.unwrap();
     drop(locked);
@@ -323,7 +323,7 @@ async fn a_check_runs_once_at_a_time_and_ends_when_its_process_is_to_stop() {
     let stage = Stage::with(&world, &["run", "--only", "console"], &[]).await;
     assert!(stage.done("audit-run", &[]).await.contains("All rules hold"));
     assert_eq!(
-        world.number("select count(*) from operator_actions where after like 'how it ended is not known%'").await,
+        world.number("select count(*) from operator_actions where after like 'the result is unknown%'").await,
         1
     );
     stage.end().await;
@@ -358,7 +358,7 @@ async fn what_is_left_of_a_payment_is_accepted_with_its_amount() {
     world
         .execute(&format!(
             "insert into refunds (refund_no, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason, state, went_back)
-             values ('unplaced-1', '{}', 'wechat', 't', 't-1', 1999, 'CNY', 'the money cannot be placed', 'needs_person', true)",
+             values ('unplaced-1', '{}', 'wechat', 't', 't-1', 1999, 'CNY', 'the payment cannot be assigned to an order', 'needs_person', true)",
             order.id
         ))
         .await;

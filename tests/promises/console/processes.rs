@@ -175,7 +175,7 @@ async fn whoever_locks_the_trail_holds_up_nothing_that_matters() {
         let before = world.number(seen).await;
         eventually("its next heartbeat", async || world.number(seen).await > before).await;
     }
-    stage.process.says("cannot be written down").await;
+    stage.process.says("the history of published orders cannot be recorded").await;
     sqlx::raw_sql("rollback").execute(&mut *locked).await.unwrap();
     drop(locked);
     stage.end().await;

@@ -128,7 +128,7 @@ async fn without_the_token_nothing_under_orders_answers() {
         (&["run", "--only", "api"][..], TOKEN, 2, "the role api needs --listen"),
         (&["run", "--only", "api", "--listen", "127.0.0.1:0"][..], "short", 2, "16 bytes or more"),
         // The address may become free: a supervisor tries again.
-        (&["run", "--only", "api", "--listen", &taken][..], TOKEN, 10, &format!("cannot listen at {taken}")),
+        (&["run", "--only", "api", "--listen", &taken][..], TOKEN, 10, &format!("cannot listen on {taken}")),
     ] {
         let mut command = world.command(arguments);
         let output = command.env("OVERDUE_API_TOKEN", token).output().await.unwrap();

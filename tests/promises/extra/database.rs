@@ -75,7 +75,7 @@ async fn of_several_hosts_the_one_that_takes_writes_is_used_wherever_it_moves() 
     let standby = format!("postgres://{login}@127.0.0.1:{port}/{database}?sslmode=disable");
     // The standby may still be promoted.
     let process = world.start(&["run", "--database-url", &standby]);
-    process.says("takes no writes").await;
+    process.says("does not accept writes").await;
     process.stop().await;
 
     for (wanted, recovers) in [("standby", true), ("primary", false), ("read-only", true), ("read-write", false)] {

@@ -53,7 +53,7 @@ async fn faults_of_the_database_are_named() {
         ("trigger order_ended", "disabled"),
         ("outbox", "1 timeouts and 0 events, the oldest for 60 min"),
         ("orders", "1 are pending"),
-        ("refunds", "1 need a person"),
+        ("refunds", "1 need an operator"),
     ] {
         assert!(found.iter().any(|(o, p)| o == object && p.contains(problem)), "{object}: {problem} in {found:?}");
     }
@@ -92,9 +92,9 @@ async fn faults_of_the_broker_are_named() {
     let foreign = world.foreign().await;
     finds(&world, "queue overdue.v1.due.payment", "has no consumer").await;
     foreign.publish("overdue.delay", "17m.payment", b"o-0", BasicProperties::default()).await;
-    finds(&world, "queue overdue.v1.parked", "1 messages wait to be taken into the table").await;
+    finds(&world, "queue overdue.v1.parked", "1 messages wait to be stored in the table").await;
     assert!(world.overdue(&["parked", "list"]).await.status.success());
-    finds(&world, "parked messages", "1 messages need a person: unroutable").await;
+    finds(&world, "parked messages", "1 messages need an operator: unroutable").await;
     let nothing = FieldTable::default;
     foreign
         .channel
@@ -106,7 +106,7 @@ async fn faults_of_the_broker_are_named() {
     finds(&world, "queue overdue.v1.delay.1d", "is missing").await;
     let policy = json!({ "pattern": "^overdue", "definition": { "max-length": 10 }, "apply-to": "queues" });
     management(Method::PUT, &["policies", &world.vhost, "all"], Some(policy)).await;
-    finds(&world, "queue overdue.v1.delay.30m", "max-length is in effect 10").await;
+    finds(&world, "queue overdue.v1.delay.30m", "the effective max-length is 10").await;
     management(Method::DELETE, &["policies", &world.vhost, "all"], None).await;
     // Letters that nobody takes: the exchange behind the lanes is gone.
     foreign.channel.exchange_delete("overdue.due.foreign".into(), ExchangeDeleteOptions::default()).await.unwrap();

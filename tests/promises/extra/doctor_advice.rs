@@ -34,27 +34,27 @@ async fn policies_are_named_with_their_harm_and_narrowing_them_helps() {
             "policies",
             json!({ "overflow": "drop-head" }),
             "queue overdue.v1.delay.30m",
-            "overflow is in effect \"drop-head\", not \"reject-publish\": messages may be lost",
+            "the effective overflow is \"drop-head\", not \"reject-publish\": messages may be lost",
         ),
         (
             "policies",
             json!({ "max-length-bytes": 1000 }),
             due,
-            "max-length-bytes is in effect 1000, not null: a full queue",
+            "the effective max-length-bytes is 1000, not null: a full queue",
         ),
         (
             "policies",
             json!({ "dead-letter-routing-key": "x" }),
             "queue overdue.v1.delay.5s",
-            "dead-letter-routing-key is in effect \"x\", not null: messages do not find",
+            "the effective dead-letter-routing-key is \"x\", not null: messages are not routed",
         ),
         (
             "operator-policies",
             json!({ "message-ttl": 1000 }),
             "queue overdue.v1.delay.30m",
-            "message-ttl is in effect 1000, not 1800000",
+            "the effective message-ttl is 1000, not 1800000",
         ),
-        ("operator-policies", json!({ "delivery-limit": 2 }), due, "delivery-limit is in effect 2, not 20"),
+        ("operator-policies", json!({ "delivery-limit": 2 }), due, "the effective delivery-limit is 2, not 20"),
     ] {
         let policy = |pattern: &str| json!({ "pattern": pattern, "definition": definition, "apply-to": "queues" });
         management(Method::PUT, &[kind, &world.vhost, "tidy"], Some(policy(".*"))).await;
@@ -89,7 +89,7 @@ async fn bindings_and_consumers_of_others_are_named() {
         .await
         .unwrap();
     let loops = "binding overdue.due -> overdue.lanes (#)";
-    assert_eq!(advice(&world, loops, "round and round").await, "remove it");
+    assert_eq!(advice(&world, loops, "or in a loop").await, "remove it");
     channel
         .exchange_unbind(lanes.into(), due.into(), "#".into(), ExchangeUnbindOptions::default(), nothing())
         .await
@@ -98,7 +98,7 @@ async fn bindings_and_consumers_of_others_are_named() {
     // The same without an exchange.
     let lane = "overdue.v1.delay.5s";
     channel.queue_bind(lane.into(), due.into(), "#".into(), QueueBindOptions::default(), nothing()).await.unwrap();
-    advice(&world, "binding overdue.due -> overdue.v1.delay.5s (#)", "round and round").await;
+    advice(&world, "binding overdue.due -> overdue.v1.delay.5s (#)", "or in a loop").await;
     channel.queue_unbind(lane.into(), due.into(), "#".into(), nothing()).await.unwrap();
     // A second queue that takes letters.
     let queue = QueueDeclareOptions::default();
@@ -121,7 +121,7 @@ async fn bindings_and_consumers_of_others_are_named() {
     let _taking =
         thief.basic_consume("overdue.v1.due.payment".into(), "thief".into(), options, nothing()).await.unwrap();
     let said = advice(&world, "queue overdue.v1.due.payment", "has a foreign consumer").await;
-    assert!(said.contains("end that consumer"), "{said}");
+    assert!(said.contains("stop that consumer"), "{said}");
     connection.close(200, "OK".into()).await.unwrap();
     is_gone(&world, "queue overdue.v1.due.payment", "has a foreign consumer").await;
     assert!(look(&world, "binding", "").await.is_none());

@@ -192,7 +192,7 @@ async fn no_process_closes_unasked_what_the_others_ask_about() {
     blind.stop().await;
     // One that starts now is told.
     for (more, sentence) in
-        [(&[][..], "no settings of that gateway"), (&["--gateway", "none"][..], "overdue gateway default none")]
+        [(&[][..], "no settings for that gateway"), (&["--gateway", "none"][..], "overdue gateway default none")]
     {
         let mut command = world.command(&["run", "--only", "worker"]);
         let refused = command.args(more).output().await.unwrap();

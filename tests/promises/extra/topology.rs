@@ -66,13 +66,13 @@ async fn verify_names_everything_that_is_off() {
     let expected = [
         "exchange overdue.events: is missing",
         "queue overdue.v1.delay.2m: is missing",
-        "queue overdue.v1.delay.2h: was declared otherwise",
+        "queue overdue.v1.delay.2h: was declared with different arguments",
         "binding overdue.delay -> overdue.v2.foreign.5s (5s.payment): is missing",
         "binding overdue.lanes -> overdue.v1.delay.2m (2m.gateway): is missing",
-        "queue overdue.v1.delay.2h: dead-letter-strategy is in effect null, not \"at-least-once\"",
-        "queue overdue.v1.delay.30s: expires is in effect 3600000, not null",
-        "queue overdue.v1.delay.30m: message-ttl is in effect 2000, not 1800000",
-        "binding overdue.delay -> overdue.v1.due.payment (#): is not part of this topology, and leads Overdue's messages past their lane",
+        "queue overdue.v1.delay.2h: the effective dead-letter-strategy is null, not \"at-least-once\"",
+        "queue overdue.v1.delay.30s: the effective expires is 3600000, not null",
+        "queue overdue.v1.delay.30m: the effective message-ttl is 2000, not 1800000",
+        "binding overdue.delay -> overdue.v1.due.payment (#): is not part of this topology, and routes Overdue's messages past their lane",
     ];
     // The management API lags behind the broker by some seconds.
     let mut missing = Vec::new();

@@ -182,7 +182,7 @@ async fn an_endpoint_that_is_away_is_given_up_for_a_while_and_spends_no_attempts
     receiver.answers(|_| Reply::status(503));
     let process = start(&world, &file, &["--listen", "127.0.0.1:0"]).await;
     announce(&world, (0..200).map(|number| format!("e-{number}"))).await;
-    process.says("given up for a while").await;
+    process.says("deliveries to an endpoint are paused").await;
     let base = process.http_base().await;
     let metrics = async || reqwest::get(format!("{base}/metrics")).await.unwrap().text().await.unwrap();
     assert!(metrics().await.contains("overdue_webhook_circuit_open{endpoint=\"shop\"} 1"));
@@ -325,7 +325,7 @@ async fn private_addresses_are_refused_before_anything_is_sent() {
         let file = EndpointFile::with(&world, &[public("shop", url)]);
         let run = world.overdue(&["run", "--only", "webhooks", "--webhooks", file.path()]).await;
         let said = String::from_utf8(run.stderr).unwrap();
-        let is_refused = run.status.code() == Some(2) && said.contains("no public address");
+        let is_refused = run.status.code() == Some(2) && said.contains("not a public address");
         assert!(is_refused && !said.contains("whsec_"), "{url}: {said}");
     }
     // A name is resolved when it is connected to, and may lead anywhere.
@@ -337,7 +337,7 @@ async fn private_addresses_are_refused_before_anything_is_sent() {
     use_own_resolver(&mut command);
     let process = world.start_command(command);
     announce(&world, one("e-1")).await;
-    process.says("no public address").await;
+    process.says("not a public address").await;
     assert_eq!(receiver.counts().0, 0, "nothing was connected to");
     process.kill().await;
     world.close().await;

@@ -37,7 +37,7 @@ pub struct Check {
 const CHECKS: [(&str, &str, &str); 19] = [
     (
         "overdue_pending",
-        "no order is pending past its deadline by more than the grace",
+        "no order is pending past its deadline by more than the grace period",
         "select id as key from orders
          where status = 'pending' and payment_deadline < transaction_timestamp() - $1 * interval '1 second'
            and payment_deadline >= coalesce((select held_before from order_book where is_only), '-infinity')",
@@ -108,7 +108,7 @@ const CHECKS: [(&str, &str, &str); 19] = [
     ),
     (
         "one_payment_kept",
-        "an order keeps one payment: every other payment at a gateway is refunded or needs a person",
+        "an order keeps one payment: every other payment at a gateway is refunded or needs an operator",
         "select p.order_id as key from payments p join orders o on o.id collate \"C\" = p.order_id
          where p.state = 'paid' and o.status = 'paid'
            and p.order_id in (select order_id from payments where state = 'paid' group by order_id having count(*) > 1)
@@ -148,7 +148,7 @@ const CHECKS: [(&str, &str, &str); 19] = [
     ),
     (
         "not_given_up_early",
-        "no trade that its gateway does not have is closed while it could still appear",
+        "no trade that was not found at its gateway is closed while it could still appear",
         "select p.order_id as key from payments p
          where p.state = 'closed' and p.not_found_at is not null and p.prepay <> 'created'
            and coalesce(p.payable_until, 'infinity') > transaction_timestamp()",
@@ -165,19 +165,19 @@ const CHECKS: [(&str, &str, &str); 19] = [
     ),
     (
         "refunds_arrive",
-        "no refund needs a person",
+        "no refund needs an operator",
         "select refund_no as key from refunds where state = 'needs_person'",
     ),
     (
         "refunds_move",
-        "no refund waits longer than an hour until its gateway accepts it",
+        "no refund waits longer than an hour for its gateway to accept it",
         "select refund_no as key from refunds
          where state = 'requested'
            and coalesce(retried_at, created_at) < transaction_timestamp() - greatest($1, 3600) * interval '1 second'",
     ),
     (
         "parked_for_a_reason",
-        "no message is parked whose orders have settled since",
+        "no message stays parked after its orders have been settled",
         "select k.id::text as key from parked k
          where k.state = 'held' and k.reason = any($2) and k.orders <> '{}' and k.note is null
            and k.last_at < transaction_timestamp() - ($1 + 10) * interval '1 second'
@@ -193,7 +193,7 @@ const CHECKS: [(&str, &str, &str); 19] = [
     ),
     (
         "overdue_timers",
-        "no timer is armed past its time by more than the grace",
+        "no timer is armed past its time by more than the grace period",
         "select kind || ':' || subject as key from timers
          where state = 'armed' and greatest(due_at, changed_at) < transaction_timestamp() - $1 * interval '1 second'",
     ),
@@ -204,7 +204,7 @@ const CHECKS: [(&str, &str, &str); 19] = [
     ),
     (
         "outbox_sent",
-        "no timeout and no event has waited in the outbox for longer than the grace",
+        "no timeout and no event has waited in the outbox for longer than the grace period",
         "select order_id as key from outbox where created_at < transaction_timestamp() - $1 * interval '1 second'",
     ),
 ];

@@ -8,24 +8,24 @@ use crate::sql::query_value;
 /// Indexes that frequent statements need, with the consequence if one is missing. A shop's own tables need indexes on
 /// the same columns.
 const INDEXES: [(&str, &str); 18] = [
-    ("orders_pending_by_deadline", "the sweep, and the metrics, read all orders"),
+    ("orders_pending_by_deadline", "the sweep and the metrics read all orders"),
     ("outbox_timeouts", "the timeouts of new orders wait behind events"),
-    ("outbox_events", "events are looked for among all timeouts"),
-    ("outbox_refused", "events that a queue refused are looked for among all others"),
+    ("outbox_events", "queries for events also scan all timeouts"),
+    ("outbox_refused", "queries for refused events scan all other events"),
     ("payments_by_trade", "notifications are slow to find their order"),
     ("payments_by_transaction", "one payment could pay two orders"),
     ("payments_by_combined", "payments of several orders are slow to find"),
-    ("payments_to_ask", "the sweep reads all payments for those that are open"),
+    ("payments_to_ask", "the sweep reads all payments to find the open ones"),
     ("refunds_to_follow_up", "refunds are slow to find"),
     ("refunds_by_order", "the refunds of an order are slow to find"),
     ("refunds_by_age", "refunds are slow to list"),
-    ("refunds_needing_person", "the console, and the metrics, read all refunds"),
+    ("refunds_needing_person", "the console and the metrics read all refunds"),
     ("order_trail_by_age", "old steps of orders are slow to delete"),
-    ("timers_armed_by_due", "the sweep, and the metrics, read all timers"),
+    ("timers_armed_by_due", "the sweep and the metrics read all timers"),
     ("timers_by_subject", "the timers of an order are slow to find"),
     ("timers_ended", "old timers are slow to delete"),
     ("parked_held", "parked messages are slow to count"),
-    ("api_requests_by_age", "old answers of the API are slow to delete"),
+    ("api_requests_by_age", "old API responses are slow to delete"),
 ];
 
 /// Returns the number of orders that are pending a minute or more after their deadline: messages and sweep have missed

@@ -138,7 +138,7 @@ const TRIGGERS: [(&str, &str, &str, &str, &str); 10] = [
         "unreserved_orders",
         "order_noted",
         "overdue_order_noted",
-        "stock may move twice where a shop marks a closed order as paid, or opens one again",
+        "stock may be counted twice if the shop marks a closed order as paid, or reopens it",
         "0020_foreign_sessions.sql",
     ),
     (
@@ -159,14 +159,14 @@ const TRIGGERS: [(&str, &str, &str, &str, &str); 10] = [
         "inventory",
         "stock_moved",
         "overdue_stock_moved",
-        "the stock of deleted orders may come back twice where a shop returns it itself",
+        "the stock of deleted orders may be released twice if the shop also releases it",
         "0023_deleted_items.sql",
     ),
     (
         "freed_stock",
         "stock_freed",
         "overdue_stock_freed",
-        "the stock of deleted orders may come back twice where a shop returns it itself",
+        "the stock of deleted orders may be released twice if the shop also releases it",
         "0023_deleted_items.sql",
     ),
 ];
@@ -291,7 +291,8 @@ pub async fn remote_order_flaws(client: &Client) -> Result<Vec<Flaw>, BookError>
     });
     let flaw = |row: &Row| {
         let user: String = row.try_get(0)?;
-        let problem = "may not write the rows about orders of the shop's service, so none is settled".to_owned();
+        let problem =
+            "may not write the rows that mirror the orders of the shop's service, so no order is settled".to_owned();
         Ok(Flaw::new(format!("user {user}"), problem, format!("run `grant overdue_mirror to {user}`")))
     };
     let flaws: Result<Vec<Flaw>, tokio_postgres::Error> = asked.await?.iter().map(flaw).collect();

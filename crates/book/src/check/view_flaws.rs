@@ -35,7 +35,7 @@ pub async fn view_flaws(client: &Client) -> Result<Vec<Flaw>, BookError> {
     if !has_key(client, "orders", "id").await? {
         if let Some(id) = texts(client, DUPLICATE_ORDER).await?.first() {
             let problem = format!("is not unique: there is more than one order {id:?}, and none of them is closed");
-            let advice = "have the view show an ID that only one order has, such as `store || '-' || number`, the same in order_items and in what \
+            let advice = "make the view return a unique ID, such as `store || '-' || number`, the same in order_items and in what \
                           you publish, with an index on that expression; docs/own-tables.md has an example";
             flaws.push(Flaw::new("orders.id", problem, advice));
         }
@@ -45,7 +45,7 @@ pub async fn view_flaws(client: &Client) -> Result<Vec<Flaw>, BookError> {
         && let Some(sku) = texts(client, DUPLICATE_SKU).await?.first()
     {
         let problem = format!("is not unique: there is more than one row for {sku:?}, and no order with it is closed");
-        let advice = "have the view show one row for each SKU: of one warehouse, or with the warehouse in the SKU (`warehouse || '/' || sku`), the \
+        let advice = "make the view return one row per SKU: of one warehouse, or with the warehouse in the SKU (`warehouse || '/' || sku`), the \
                       same in order_items";
         flaws.push(Flaw::new("inventory.sku_id", problem, advice));
     }

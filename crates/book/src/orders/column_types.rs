@@ -100,7 +100,7 @@ fn advice(column: &Column, required: ColumnType) -> Option<&'static str> {
         ),
         ColumnType::Integer => (
             integer,
-            "bigint, integer or smallint, in the smallest unit of the currency; a view can make it so ((amount * 100)::bigint)",
+            "bigint, integer or smallint, in the smallest unit of the currency; a view can convert it ((amount * 100)::bigint)",
         ),
         ColumnType::Quantity => (integer || column.base == "numeric", "bigint, integer, smallint or numeric"),
         ColumnType::Instant => (

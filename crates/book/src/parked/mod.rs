@@ -146,7 +146,7 @@ impl ParkedTable {
             let change = "update parked p set state = $3,
                               changed_at = case when $3 <> 'held' then clock_timestamp() end,
                               changed_by = case when $3 <> 'held' then $4 end,
-                              note = case when $3 = 'held' then 'had back by ' || $4 end
+                              note = case when $3 = 'held' then 'restored by ' || $4 end
                           where id = any($1) and state = $2
                             and ($3 <> 'held' or (
                                 not exists (select from parked h where h.state = 'held' and h.fingerprint = p.fingerprint)

@@ -11,7 +11,7 @@ pub enum BookError {
     #[error("the order book cannot be used now: {0}")]
     Unavailable(String),
     /// The book is set up wrongly, for example without a right. The orders are not at fault: retry the call later.
-    #[error("the order book is set up wrongly: {0}")]
+    #[error("the order book is misconfigured: {0}")]
     Misconfigured(String),
     /// The book reports that it cannot do this now. Most often the orders are not at fault, and a retry soon succeeds.
     /// If it does not, calls with fewer orders show whether one of them is the cause.

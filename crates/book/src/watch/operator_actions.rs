@@ -79,7 +79,7 @@ pub enum ActionStart {
 pub const ACTION_DEAD_AFTER: Duration = Duration::from_secs(30);
 
 /// Result that an abandoned action gets after a day.
-const END_UNKNOWN: &str = "how it ended is not known: its process died, or could not write it down";
+const END_UNKNOWN: &str = "the result is unknown: the process died, or could not record it";
 
 /// Time for which an abandoned action is shown as such.
 const ABANDONED_SHOWN_FOR: Duration = Duration::from_hours(24);

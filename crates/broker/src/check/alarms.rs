@@ -45,7 +45,7 @@ pub(crate) async fn alarms(
         // A policy for delayed retries is another fault, which `overdue topology verify` names.
         if queue.messages_delayed > 0 && queue.effective("delayed-retry-type").is_null() {
             let problem = format!(
-                "holds {} messages back until a time of their own: their orders close late",
+                "delays {} messages until their own delivery time: their orders close late",
                 queue.messages_delayed
             );
             findings.push(Finding::new(&object, problem, DELAYED_ADVICE));
@@ -56,7 +56,7 @@ pub(crate) async fn alarms(
         && let Some(skew) = skew(broker, clock + at.elapsed(), requested_at.elapsed())
     {
         let problem = format!("differs from the database's by {} s", skew.whole_seconds());
-        findings.push(Finding::new("clock of the broker", problem, "set the machines' clocks by NTP"));
+        findings.push(Finding::new("clock of the broker", problem, "synchronize the clocks of all machines by NTP"));
     }
     Ok(findings)
 }

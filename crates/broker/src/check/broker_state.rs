@@ -25,14 +25,11 @@ pub(crate) struct BrokerState {
 
 /// Settings that arguments and policies can change, each with the harm of a wrong value.
 const CHECKED_ARGUMENTS: [(&str, &str); 12] = [
-    ("message-ttl", "messages leave the queue at another time than they should"),
-    ("dead-letter-exchange", "messages go elsewhere, or are lost, when their time in the lane is over"),
-    ("dead-letter-routing-key", "messages do not find their due queue"),
-    ("dead-letter-strategy", "messages may be lost when their time in the lane is over"),
-    (
-        "overflow",
-        "messages may be lost when their time in the lane is over, and a full queue drops its oldest messages",
-    ),
+    ("message-ttl", "messages leave the queue at the wrong time"),
+    ("dead-letter-exchange", "messages are misrouted or lost when they expire in the lane"),
+    ("dead-letter-routing-key", "messages are not routed to their due queue"),
+    ("dead-letter-strategy", "messages may be lost when they expire in the lane"),
+    ("overflow", "messages may be lost when they expire in the lane, and a full queue drops its oldest messages"),
     ("delivery-limit", "messages are parked too early, or a message that crashes workers is never parked"),
     ("expires", "the queue is deleted with all its messages"),
     ("max-length", "a full queue refuses new messages, or drops its oldest"),
@@ -80,7 +77,7 @@ impl BrokerState {
         }
         for binding in &self.bindings {
             let (problem, advice) = if topology.retired.iter().any(|retired| is_same(retired, binding)) {
-                ("belongs to an earlier version, and leads messages into a wrong lane", DECLARE)
+                ("belongs to an earlier version, and routes messages to the wrong lane", DECLARE)
             } else {
                 let Some(problem) = foreign_binding_problem(topology, binding) else { continue };
                 (problem, "remove it")
@@ -116,7 +113,7 @@ impl BrokerState {
             .iter()
             .filter(|live| is_due_queue(&live.name) && topology.queues.iter().any(|queue| queue.name == live.name));
         consumed.find(is_late)?;
-        let problem = "gives the messages that workers held over a crashed node to others only after 60 s, unless its nodes have a shorter consumer_disconnected_timeout";
+        let problem = "redelivers the messages that workers held through a crashed node only after 60 s, unless its nodes have a shorter consumer_disconnected_timeout";
         let advice = format!(
             "give all nodes rabbitmq/advanced.config, or run `rabbitmqctl set_policy --vhost {vhost} --apply-to queues overdue '^overdue[.]' '{{\"consumer-disconnected-timeout\":1000}}'`, which this check can read; only one policy applies to a queue, so add the key to a policy that you have"
         );
@@ -167,7 +164,7 @@ impl BrokerState {
             let (is, wanted) = (live.effective(name), &wanted[format!("x-{name}")]);
             if is != wanted {
                 let by_policy = !live.effective_policy_definition[name].is_null();
-                let problem = format!("{name} is in effect {is}, not {wanted}: {harm}");
+                let problem = format!("the effective {name} is {is}, not {wanted}: {harm}");
                 findings.push(Finding::new(&object, problem, advice(live, by_policy)));
             }
         }
@@ -176,7 +173,7 @@ impl BrokerState {
         let consumer_timeout = live.effective("consumer-timeout");
         if is_in_effect && consumer_timeout.as_i64().is_some_and(|ms| ms < CONSUMER_TIMEOUT_MIN_MS) {
             let problem = format!(
-                "consumer-timeout is in effect {consumer_timeout} ms: while a server is down, a worker may hold messages for longer; the broker then takes them back, and parks them in the end"
+                "the effective consumer-timeout is {consumer_timeout} ms: while a server is down, a worker may hold messages for longer; the broker then requeues them, and eventually parks them"
             );
             findings.push(Finding::new(&object, problem, advice(live, true)));
         }
@@ -222,7 +219,7 @@ fn consumer_finding(topology: &Topology, consumer: &ConsumerState) -> Option<Fin
     Some(Finding::new(
         format!("queue {queue}"),
         problem,
-        "end that consumer, and remove its user's right to read overdue.*",
+        "stop that consumer, and remove its user's right to read overdue.*",
     ))
 }
 
@@ -242,10 +239,10 @@ fn foreign_binding_problem(topology: &Topology, binding: &BindingState) -> Optio
     }
     match (has_own_source, has_own_destination) {
         (true, true) => {
-            Some("is not part of this topology, and leads Overdue's messages past their lane, or round and round")
+            Some("is not part of this topology, and routes Overdue's messages past their lane, or in a loop")
         }
         (false, true) if binding.destination_type == "queue" => {
-            Some("is not part of this topology, and leads messages into one of Overdue's queues")
+            Some("is not part of this topology, and routes messages to one of Overdue's queues")
         }
         (true, false) if !is_of_other_lanes => Some(
             "is not part of this topology, and copies Overdue's messages elsewhere: if its destination is full, expired messages stay in their lanes",
@@ -289,7 +286,7 @@ mod tests {
         assert_eq!(findings(CONSUMER_TIMEOUT_MIN_MS), []);
         let found = findings(10_000);
         assert_eq!(found.len(), 1, "{found:?}");
-        assert!(found[0].problem.contains("consumer-timeout is in effect 10000 ms"), "{found:?}");
+        assert!(found[0].problem.contains("the effective consumer-timeout is 10000 ms"), "{found:?}");
         assert!(found[0].advice.contains("narrow the policy hasty"), "{found:?}");
     }
 

@@ -120,7 +120,7 @@ fn queue_finding(queue: &str, messages: u32, consumers: u32) -> Option<Finding> 
         ),
         UNREADABLE_QUEUE => return None,
         PARKED_QUEUE if messages > 0 && consumers == 0 => (
-            format!("{messages} messages wait to be taken into the table of parked messages"),
+            format!("{messages} messages wait to be stored in the table of parked messages"),
             "start a worker, or run `overdue parked list`",
         ),
         PARKED_QUEUE => return None,

@@ -19,7 +19,7 @@ const LEADER_TIMEOUT: Duration = Duration::from_millis(250);
 /// Number of questions to a queue. It counts as silent if no answer comes sooner than [`LEADER_TIMEOUT`].
 const QUESTIONS: usize = 3;
 
-const MORE: &str = "The events then arrive by themselves within five minutes";
+const MORE: &str = "The events are then delivered automatically within five minutes";
 
 /// Returns the queues that do not accept events, and the types of events for which no such queue was found.
 ///
@@ -190,7 +190,7 @@ fn findings(bound: &[BoundQueue<'_>], refused: &RefusedEvents, silent: &BTreeSet
     for (event_type, events) in refused.iter().filter(|(event_type, _)| !explained.contains(event_type.as_str())) {
         let is_bound = |queue: &&BoundQueue<'_>| any_matches(&queue.patterns, event_type);
         let names: Vec<&str> = bound.iter().filter(is_bound).map(|queue| queue.state.name.as_str()).collect();
-        let advice = format!("look at the limits and the nodes of these queues. {MORE}");
+        let advice = format!("check the limits and the nodes of these queues. {MORE}");
         findings.push(unnamed(event_type, *events, &names, &advice));
     }
     findings

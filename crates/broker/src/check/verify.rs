@@ -80,7 +80,7 @@ fn left_over(broker: &Broker, queue: &QueueState) -> Finding {
             "{messages} messages wait in it: run a worker with the earlier settings until it is empty, then verify again"
         ),
         Some(messages) => {
-            format!("{messages} messages wait in it and leave when their time is over: verify again later")
+            format!("{messages} messages wait in it and leave when they expire: verify again later")
         }
         None => "RabbitMQ has not counted its messages yet: verify again in a minute".to_owned(),
     };
@@ -168,7 +168,9 @@ impl ObjectFault {
     fn finding(self, object: String, replace: String) -> Finding {
         match self {
             Self::Missing => Finding::new(object, "is missing", format!("run `{DECLARE}`")),
-            Self::Different(text) => Finding::new(object, format!("was declared otherwise ({text})"), replace),
+            Self::Different(text) => {
+                Finding::new(object, format!("was declared with different arguments ({text})"), replace)
+            }
             Self::Refused(text) => {
                 let advice = "verify with a user that may configure and read overdue.*";
                 Finding::new(object, format!("cannot be checked ({text})"), advice)

@@ -20,12 +20,11 @@ pub(crate) fn version_notes(version: &str, nodes: usize) -> Vec<Finding> {
     let object = format!("RabbitMQ {version}");
     let mut notes = Vec::new();
     if let Some((3, 10, ..20) | (3, 11, ..12)) = numbers_of(version) {
-        let problem =
-            "a node that fails twice within 5 s to dead-letter an expired message dead-letters none until it restarts";
+        let problem = "if a node fails twice within 5 s to dead-letter an expired message, it stops dead-lettering until it restarts";
         let advice = "if `overdue doctor` reports that lanes hold expired messages, restart the node; 3.10.20, 3.11.12 and later do not have this fault";
         notes.push(Finding::new(&object, problem, advice));
     } else if nodes > 1 && may_stop_dead_lettering(version) {
-        let problem = "nodes may dead-letter no expired messages until they restart, after many queues have changed their leader at once, as when a node is replaced";
+        let problem = "nodes may stop dead-lettering expired messages until they restart, after many queues have changed their leader at once, as when a node is replaced";
         let advice = "if `overdue doctor` reports that lanes hold expired messages, restart the nodes one after the other; 4.3.3 and later do not have this fault";
         notes.push(Finding::new(&object, problem, advice));
     }
@@ -41,7 +40,7 @@ pub(crate) fn version_notes(version: &str, nodes: usize) -> Vec<Finding> {
 pub(crate) fn version_finding(version: &str) -> Option<Finding> {
     let problem = match numbers_of(version)? {
         (..3, _, _) | (3, ..10, _) => "has no at-least-once dead-lettering, so lanes may lose messages",
-        (3, 13, ..=2) => "takes messages that are dead-lettered twice for a circle, and drops them",
+        (3, 13, ..=2) => "treats messages that are dead-lettered twice as a cycle, and drops them",
         _ => return None,
     };
     let advice = "upgrade to RabbitMQ 3.10 or later, except 3.13.0 to 3.13.2";

@@ -143,7 +143,7 @@ fn host_and_port(url: &Url, scheme: &AMQPScheme) -> Result<(String, u16), String
         Some(Host::Domain(name)) => decoded(name, "host")?,
         Some(Host::Ipv4(ip)) => ip.to_string(),
         Some(Host::Ipv6(ip)) => ip.to_string(),
-        None => return Err("it names no host".to_owned()),
+        None => return Err("the host is missing".to_owned()),
     };
     Ok((host, url.port().unwrap_or_else(|| scheme.default_port())))
 }
@@ -216,7 +216,7 @@ mod tests {
             ("amqps://h/v?certfile=me.pem", "keyfile"),
             ("amqp://h/v?cacertfile=ca.pem", "amqps://"),
             ("http://h/v", "not amqp"),
-            ("amqp:///v", "no host"),
+            ("amqp:///v", "host is missing"),
             ("amqp://h/", "slash"),
             ("amqp://h/a/b", "%2F"),
             // The error must not contain the rest of a password that one of its characters has cut off.

@@ -211,7 +211,7 @@ impl Broker {
                 Err(error) => failure = Some(error),
             }
         }
-        Err(failure.unwrap_or_else(|| BrokerError::BadUrl("it names no host".to_owned())))
+        Err(failure.unwrap_or_else(|| BrokerError::BadUrl("the host is missing".to_owned())))
     }
 
     async fn connect_to(&self, uri: AMQPUri, tls: &Tls, purpose: &str) -> Result<Connection, BrokerError> {

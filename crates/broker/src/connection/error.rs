@@ -56,7 +56,7 @@ pub enum BrokerError {
     QueueLimit(String),
     /// An object of the topology is missing, or has other arguments.
     #[error(
-        "the broker's topology does not fit: {0}; `overdue topology verify` lists the differences, `overdue topology declare` creates missing objects"
+        "the broker's topology does not match: {0}; `overdue topology verify` lists the differences, `overdue topology declare` creates missing objects"
     )]
     Topology(String),
     /// The broker accepts no messages at the moment.

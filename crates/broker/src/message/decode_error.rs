@@ -32,7 +32,7 @@ pub enum DecodeError {
     )]
     OtherForm,
     /// The body is not compressed in the way that the message names. The second text is the decoder's reason.
-    #[error("the message says that its body is compressed with {0}, but it cannot be decompressed: {1}")]
+    #[error("the body is marked as compressed with {0}, but cannot be decompressed: {1}")]
     NotCompressed(String, String),
     /// The body is compressed in a way that is not supported.
     #[error("the body is compressed with {0}, which is not supported: use gzip, in Celery task_compression = 'gzip'")]

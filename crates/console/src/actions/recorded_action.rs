@@ -152,7 +152,7 @@ async fn record_end(actions: &OperatorActions, id: i64, end: ActionEnd, after: &
         match actions.end(id, end, after, handled).await {
             Ok(()) => return,
             Err(error) if attempts_left == 0 => {
-                tracing::warn!(%error, id, after, "cannot record how an operator action ended");
+                tracing::warn!(%error, id, after, "cannot record the result of an operator action");
             }
             Err(_) => tokio::time::sleep(delays.next_delay()).await,
         }

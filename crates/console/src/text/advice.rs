@@ -24,22 +24,22 @@ fn chinese(reason: ParkReason) -> &'static str {
         | ParkReason::TooManyOrders
         | ParkReason::IllegalOrderId
         | ParkReason::IllegalTimerId
-        | ParkReason::IllegalCommand => "修复发布方并由其重新发布，然后丢弃此死信。",
+        | ParkReason::IllegalCommand => "修复发布方并由其重新发布，然后丢弃此异常消息。",
         ParkReason::UnknownVersion | ParkReason::MalformedEntry => {
-            "如果消息体是商城自有的对象，在 worker 的 OVERDUE_ORDER_ID_FIELD 中配置订单号字段，然后重新投递；否则修复发布方并由其重新发布，再丢弃此死信。"
+            "如果消息体是商城自有的对象，在 worker 的 OVERDUE_ORDER_ID_FIELD 中配置订单号字段，然后重新投递；否则修复发布方并由其重新发布，再丢弃此异常消息。"
         }
         ParkReason::JavaSerialized => {
-            "让发布方以文本发送订单号（Spring：convertAndSend(exchange, key, id.toString())）并重新发布，然后丢弃此死信。"
+            "让发布方以文本发送订单号（Spring：convertAndSend(exchange, key, id.toString())）并重新发布，然后丢弃此异常消息。"
         }
         ParkReason::UnknownKind => {
-            "部署支持该类型的版本，然后重新投递；如果类型拼写错误，修复发布方并由其重新发布，再丢弃此死信。"
+            "部署支持该类型的版本，然后重新投递；如果类型拼写错误，修复发布方并由其重新发布，再丢弃此异常消息。"
         }
         ParkReason::Unroutable => "运行 overdue topology declare，或修正发布方路由键中的延迟队列，然后重新投递。",
         ParkReason::DeliveryLimit => "在 worker 日志中查找崩溃原因，修复后重新投递。",
         ParkReason::UnknownOrder => "确认订单是否已提交到数据库：已提交则重新投递，否则丢弃。",
         ParkReason::UnknownTimer => "确认定时器是否已设置（overdue timer show）：待触发则重新投递，否则丢弃。",
         ParkReason::UnexpectedTimer => {
-            "在所有进程的 OVERDUE_TIMER_KINDS 中加入该类型，然后重新投递；如果是拼写错误，设置正确的定时器，取消此定时器（overdue timer cancel），再丢弃死信。"
+            "在所有进程的 OVERDUE_TIMER_KINDS 中加入该类型，然后重新投递；如果是拼写错误，设置正确的定时器，取消此定时器（overdue timer cancel），再丢弃异常消息。"
         }
         ParkReason::UnreadableOrder | ParkReason::RefusedByDatabase => "修正详情中指出的数据行，然后重新投递。",
         ParkReason::StaysLocked => "找到锁住该订单或其库存的会话，或执行过慢的触发器，处理后重新投递。",
@@ -56,9 +56,9 @@ fn chinese(reason: ParkReason) -> &'static str {
             "将 payments 表中错误的行设为 state = 'closed'，插入正确的行，然后重新投递。"
         }
         ParkReason::NothingToPay => {
-            "将订单标记为已支付或取消订单，然后丢弃此死信；或修正订单的金额或支付网关，然后重新投递。"
+            "将订单标记为已支付或取消订单，然后丢弃此异常消息；或修正订单的金额或支付网关，然后重新投递。"
         }
-        ParkReason::EventTooLarge => "缩短事件内容，人工通知订阅方，然后丢弃此死信。",
+        ParkReason::EventTooLarge => "缩短事件内容，人工通知订阅方，然后丢弃此异常消息。",
         ParkReason::WebhookExhausted => "确认端点恢复正常，然后重新投递（overdue parked requeue --endpoint NAME）。",
         ParkReason::WebhookRefused => "在端点日志中查找拒收原因，修复后重新投递，或丢弃。",
     }
@@ -85,7 +85,7 @@ pub(crate) fn check_rule<'a>(name: &str, english: &'a str, language: Language) -
         "payable" => "每个待支付订单都能在支付网关支付：金额大于零，交易号合规",
         "refunds_arrive" => "没有退款待人工处理",
         "refunds_move" => "没有退款等待支付网关受理超过一小时",
-        "parked_for_a_reason" => "没有死信对应的订单已通过其他方式处理完毕",
+        "parked_for_a_reason" => "订单处理完毕后，没有遗留对应的异常消息",
         "overdue_timers" => "没有定时器在到期时间和宽限期之后仍未触发",
         "timers_on_time" => "没有定时器提前触发",
         "outbox_sent" => "发件箱中没有超时消息或事件的等待时间超过宽限期",

@@ -20,7 +20,7 @@ texts! {
     memory: "Held in memory", "内存中等待";
     memory_unit: "orders until they are due", "个订单等待到期";
     paid: "Paid", "已支付";
-    parked: "Parked", "死信";
+    parked: "Parked", "异常消息";
     parked_unit: "messages that need an operator", "条消息待人工处理";
     per_second: "per second, {}", "每秒，{}";
     last_minutes: "last minute or two", "最近一两分钟";

@@ -33,7 +33,7 @@ impl Check<'_> {
             if let Some(engine) = unsafe_engine(connection, &table).await? {
                 let name = format!("{}.{}", quoted(&table.database), quoted(&table.name));
                 let problem = format!("the table {} has the engine {engine}, which has no transactions", table.name);
-                let advice = format!("without them, half a close can remain: alter table {name} engine = InnoDB");
+                let advice = format!("without them, a close can be left half done: alter table {name} engine = InnoDB");
                 self.fault(Some(line), problem, advice);
             }
             open.extend(behind(connection, &table).await?.into_iter().map(|table| (line, table)));

@@ -78,7 +78,7 @@ impl Check<'_> {
         let line = Some(self.file.orders.waiting.line);
         self.note(line, problem, "if that is wrong, correct `waiting` or `paid`");
         if let Some(several) = values.get(&OrderStatus::Pending).filter(|(_, values)| values.len() > 1) {
-            let problem = format!("`waiting` finds orders with {} values: {}", several.1.len(), listed(several));
+            let problem = format!("`waiting` matches orders with {} values: {}", several.1.len(), listed(several));
             let advice = "if one of them means an order that has ended, add a condition: such orders would close again, and their stock would return twice";
             self.note(line, problem, advice);
         }
@@ -120,9 +120,9 @@ impl Check<'_> {
         for name in names.into_iter().filter(|name| !queried.contains(name) && !unqueried.contains(name)) {
             let (problem, cure) = match GATEWAYS.contains(&name.as_str()) {
                 true => {
-                    ("whose settings are not given here", "set them as for `overdue run` (docs/payments.md)".to_owned())
+                    ("which is not configured here", "configure it as for `overdue run` (docs/payments.md)".to_owned())
                 }
-                false => ("which Overdue does not know", format!("correct it to one of {}", GATEWAYS.join(", "))),
+                false => ("which Overdue does not support", format!("correct it to one of {}", GATEWAYS.join(", "))),
             };
             let problem = format!("orders have payments at the gateway {name:?}, {problem}: they stay open");
             let advice =

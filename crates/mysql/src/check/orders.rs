@@ -42,7 +42,7 @@ impl Check<'_> {
             }
         }
         if chosen.is_empty() && !self.report.has_faults() {
-            let problem = "no order waits for its payment, so nothing could be closed on trial";
+            let problem = "no order is waiting for payment, so no close could be tested";
             let advice = "place an order in the shop without paying it, and run the check again";
             self.fault(Some(self.file.orders.waiting.line), problem, advice);
         }
@@ -60,7 +60,7 @@ impl Check<'_> {
         let waiting = &self.file.orders.waiting;
         match self.newest_ids(connection, &format!("where ({}\n)", waiting.text), WAITING_MAX).await {
             Err(error) if error.is_timeout() => {
-                let problem = format!("the search for orders that wait takes too long: {error}");
+                let problem = format!("the search for waiting orders takes too long: {error}");
                 self.fault(Some(waiting.line), problem, "name orders: overdue shop check FILE ID");
                 Ok(Vec::new())
             }
@@ -80,7 +80,10 @@ impl Check<'_> {
             Some(LoadedShopOrder::Order(order)) => {
                 let is_paid = order.status == OrderStatus::Paid;
                 let met = if is_paid { "meets `paid`" } else { "meets neither `waiting` nor `paid`" };
-                (format!("order {id} does not wait for its payment: it {met}"), "name an order that waits")
+                (
+                    format!("order {id} is not waiting for payment: it {met}"),
+                    "name an order that is waiting for payment",
+                )
             }
             None => (format!("there is no order {id}"), "compare `id` in the file"),
         };

@@ -26,7 +26,7 @@ impl Check<'_> {
             self.fault(
                 Some(self.file.orders.id.line),
                 problem,
-                "take a column with an index for `id`, such as the primary key",
+                "use an indexed column for `id`, such as the primary key",
             );
         }
         let steps = self.file.close.steps.iter().filter_map(|step| step.rows.as_ref());

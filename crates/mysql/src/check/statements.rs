@@ -119,7 +119,7 @@ impl Check<'_> {
     fn require(&mut self, query: &Statement, columns: &Option<Vec<String>>, names: &[&str]) {
         let Some(columns) = columns else { return };
         for name in names.iter().filter(|name| !columns.iter().any(|column| column == *name)) {
-            let advice = format!("name a column so: select … as {name}");
+            let advice = format!("add such a column: select … as {name}");
             self.fault(Some(query.line), format!("the query returns no column {name}"), advice);
         }
     }

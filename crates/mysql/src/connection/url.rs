@@ -36,7 +36,7 @@ impl ShopUrl {
     pub fn parse(url: &SecretString) -> Result<Self, String> {
         let text = url.expose_secret().trim();
         if text.starts_with("jdbc:") {
-            return Err("this is a URL of JDBC: write mysql://USER:PASSWORD@HOST:3306/DATABASE".to_owned());
+            return Err("this is a JDBC URL: write mysql://USER:PASSWORD@HOST:3306/DATABASE".to_owned());
         }
         let url = Url::parse(text).map_err(|error| format!("the URL is not valid ({error}); {ENCODING}"))?;
         if !matches!(url.scheme(), "mysql" | "mariadb") {

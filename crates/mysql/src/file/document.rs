@@ -62,7 +62,7 @@ pub(super) struct StepTable {
 
 /// Expression that may be written as a number.
 #[derive(Deserialize)]
-#[serde(untagged, expecting = "expected a number, or SQL as a text")]
+#[serde(untagged, expecting = "expected a number, or a string with SQL")]
 pub(super) enum NumberOrText {
     Integer(i64),
     Float(f64),

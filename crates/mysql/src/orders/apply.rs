@@ -122,7 +122,7 @@ pub(crate) async fn apply(
     let unsettled = rows_of(connection, &settlement.unsettled, &padded, &place).await?;
     let Some(row) = unsettled.first() else { return Ok(()) };
     let text = format!(
-        "{place}: order {} {}: `set` must change that, or `waiting` finds orders that have ended",
+        "{place}: order {} {}: `set` must change that, or `waiting` matches orders that have ended",
         row.at(0),
         settlement.mistake
     );

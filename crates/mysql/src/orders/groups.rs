@@ -66,7 +66,7 @@ impl Snapshot {
         let waiting = || rows.iter().filter(|(_, row)| row.status == OrderStatus::Pending);
         let obstacle = ids.iter().find_map(|id| match self.rows.get(*id) {
             Some(Ok(row)) if row.status == OrderStatus::Paid => Some(format!("order {id}, which is paid")),
-            Some(Err(_)) => Some(format!("order {id}, whose row has a mistake")),
+            Some(Err(_)) => Some(format!("order {id}, whose row is invalid")),
             _ => None,
         });
         let trades = ids.iter().flat_map(|id| index.trades(id).iter().map(|trade| (id.to_string(), (*trade).clone())));
@@ -79,7 +79,7 @@ impl Snapshot {
         let order = |(id, row): &(OrderId, &OrderRow)| {
             let is_waiting = row.status == OrderStatus::Pending;
             let order = match &obstacle {
-                Some(other) if is_waiting => LoadedShopOrder::Blocked(format!("it has a common trade with {other}")),
+                Some(other) if is_waiting => LoadedShopOrder::Blocked(format!("it shares a trade with {other}")),
                 _ => LoadedShopOrder::Order(ShopOrder {
                     status: row.status,
                     deadline: latest.filter(|_| is_waiting).unwrap_or(row.deadline),

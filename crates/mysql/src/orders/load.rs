@@ -83,7 +83,7 @@ pub(crate) async fn read(
             return Ok(Snapshot { now: now(connection).await?, rows, trades: all_trades });
         }
     }
-    let text = format!("{}: too many orders are connected by common trades", file.place(file.orders.table.line));
+    let text = format!("{}: too many orders are linked by shared trades", file.place(file.orders.table.line));
     Err(ShopError::new(ShopFault::Refused, text))
 }
 

@@ -52,7 +52,7 @@ impl Statement {
             return Err("it is empty".to_owned());
         }
         if tokens.iter().any(|token| token.is_symbol(';')) {
-            return Err("it has several statements: write each as a text of its own".to_owned());
+            return Err("it has several statements: write each as a separate string".to_owned());
         }
         if tokens.iter().any(|token| token.is_symbol('?')) {
             return Err("it has a parameter `?`: parameters have names, such as `:sku`".to_owned());

@@ -72,7 +72,7 @@ pub(crate) fn tokens(text: &str) -> Result<Vec<Token>, String> {
                 continue;
             }
             '/' if rest.starts_with("/*") => {
-                position = start + rest.find("*/").ok_or("a comment /* has no end")? + 2;
+                position = start + rest.find("*/").ok_or("a comment /* is not closed")? + 2;
                 continue;
             }
             ':' if rest[1..].starts_with(is_word_start) => {
@@ -112,7 +112,7 @@ fn quoted_length(text: &str, quote: char) -> Result<usize, String> {
             return Ok(position + 1);
         }
     }
-    Err(format!("a text that begins with {quote} has no end"))
+    Err(format!("a string that begins with {quote} is not closed"))
 }
 
 fn line_length(text: &str) -> usize {

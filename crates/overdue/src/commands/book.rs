@@ -42,7 +42,7 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
 async fn forget(database: &DatabaseSettings, cancel_pending: bool) -> Result<(), Failure> {
     match book::reset_order_location(&migrated_client(database, 1).await?, cancel_pending).await? {
         LocationReset::Pending(count, OrderLocation::Database) => Err(Failure::negative(format!(
-            "{count} orders in this database are pending: wait until they have ended, because Overdue would look for them in a service of the shop"
+            "{count} orders in this database are pending: wait until they have ended, because Overdue would query the shop's service for them"
         ))),
         LocationReset::Pending(count, location) => {
             let place = if location == OrderLocation::ShopService { "service" } else { "database" };

@@ -16,8 +16,8 @@ pub(crate) struct Args {
     /// Address at which the process serves HTTP, as in its own settings
     #[arg(long, env = "OVERDUE_LISTEN", value_parser = address, value_name = "ADDRESS:PORT")]
     listen: SocketAddr,
-    /// Check that the process can do its work (/readyz), not only that it is alive (/healthz). Do not restart processes
-    /// by this check: it also fails while a server is unavailable
+    /// Check that the process can do its work (/readyz), not only that it is alive (/healthz). Do not use this check to
+    /// restart processes: it also fails while a server is unavailable
     #[arg(long)]
     ready: bool,
 }

@@ -24,7 +24,7 @@ pub(crate) enum Args {
         #[arg(long)]
         json: bool,
     },
-    /// Retry a refund that needs a person, with the same refund number
+    /// Retry a refund that needs an operator, with the same refund number
     Retry {
         #[command(flatten)]
         database: DatabaseSettings,
@@ -35,7 +35,7 @@ pub(crate) enum Args {
         #[arg(long)]
         all: bool,
     },
-    /// Mark a refund that needs a person as resolved
+    /// Mark a refund that needs an operator as resolved
     Resolve {
         #[command(flatten)]
         database: DatabaseSettings,
@@ -56,7 +56,7 @@ pub(crate) enum StateName {
     Processing,
     /// Paid back to the customer
     Succeeded,
-    /// Blocked until a person decides; the column `problem` has the cause
+    /// Blocked until an operator decides; the column `problem` has the cause
     NeedsPerson,
 }
 
@@ -68,20 +68,20 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
             print_list(&refunds, json, "no refunds", table)?;
         }
         Args::Retry { database, refund_no: None, .. } => match refunds(&database).await?.retry_all().await? {
-            0 => print("no refund waits"),
+            0 => print("no refunds are waiting"),
             count => print(format_args!("{count} refunds will be requested again")),
         },
         Args::Retry { database, refund_no: Some(refund_no), .. } => {
             if !refunds(&database).await?.retry(&refund_no).await? {
                 return Err(Failure::negative(format!(
-                    "no refund {refund_no} needs a person and can be requested again"
+                    "no refund {refund_no} needs an operator and can be requested again"
                 )));
             }
             print(format_args!("refund {refund_no} will be requested again"));
         }
         Args::Resolve { database, refund_no, note } => {
             if !refunds(&database).await?.resolve(&refund_no, &note).await? {
-                return Err(Failure::negative(format!("no refund {refund_no} needs a person")));
+                return Err(Failure::negative(format!("no refund {refund_no} needs an operator")));
             }
             print(format_args!("refund {refund_no} is resolved"));
         }

@@ -13,7 +13,7 @@ use crate::settings::{GatewaySettings, ShopDatabaseSettings};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Args {
-    /// Print a file for the shop in this database. If the shop is not known, the file is a start that you complete
+    /// Print a shop file for this database. If the shop is not recognized, the file is a template that you complete
     Init {
         /// URL of the shop's database: `mysql://user:password@host:3306/database`
         url: Option<SecretString>,
@@ -24,7 +24,7 @@ pub(crate) enum Args {
     Check {
         /// File of the shop
         file: PathBuf,
-        /// Orders to close; default: due orders, or others that wait for their payment
+        /// Orders to close; default: due orders, or others that are waiting for payment
         ids: Vec<OrderId>,
         #[command(flatten)]
         database: ShopDatabaseSettings,
@@ -88,14 +88,14 @@ fn print_trial(report: &Report, Trial { ids, order, is_payment, changes }: &Tria
     let due = if is_due { "due since" } else { "not due before" };
     let (created, amount) = (Deadline::at(order.created_at), order.amount.in_main_unit(|whole| whole.to_string()));
     print(format_args!(
-        "\nOrder {}, created {created}, {due} {}, {amount}, {} so:",
+        "\nOrder {}, created {created}, {due} {}, {amount}, {} as follows:",
         ids.join(" and "),
         order.deadline,
         if *is_payment { "is recorded as paid" } else { "closes" }
     ));
     for trade in order.trades.iter().filter(|trade| !is_payment && !unqueried.contains(&trade.gateway)) {
         let (trade_no, gateway) = (escape(&trade.trade_no), escape(&trade.gateway));
-        print(format_args!("   (before, {gateway} is queried for the payment {trade_no})"));
+        print(format_args!("   (first, {gateway} is queried for the payment {trade_no})"));
     }
     let mut table = Table::new();
     table.load_preset(presets::NOTHING);

@@ -14,7 +14,7 @@ pub(crate) enum Args {
         database: DatabaseSettings,
         /// Stock-keeping unit
         sku: String,
-        /// Number of pieces to add
+        /// Number of units to add
         #[arg(value_parser = clap::value_parser!(i64).range(0..))]
         quantity: i64,
     },

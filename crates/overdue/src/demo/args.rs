@@ -31,9 +31,9 @@ pub(crate) struct Args {
     pub(super) anywhere: bool,
 }
 
-/// Shop with tables of its own that the demo can play.
+/// Shop with tables of its own that the demo can simulate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(super) enum KnownShop {
-    /// macrozheng/mall, in an empty database of `--shop-database-url`, or in a MariaDB that the demo starts
+    /// macrozheng/mall, in an empty database of `--shop-database-url`, or in a MariaDB server that the demo starts
     Mall,
 }

@@ -68,7 +68,7 @@ async fn process_findings(client: &Client, settings: &LocalSettings<'_>) -> Resu
     let mut findings = Vec::new();
     if let Some(conflict) = book::order_location_conflict(client, settings.orders.registered()).await? {
         let advice =
-            "correct the settings: no process starts with them, because it would look for orders in the wrong place";
+            "correct the settings: no process starts with them, because it would query the wrong location for orders";
         findings.push(Finding::new("order book", conflict.to_string(), advice));
     }
     let processes = Processes::new(client.clone()).all().await?;
@@ -130,7 +130,7 @@ async fn overdue_work(client: &Client) -> Result<Vec<Finding>, Failure> {
             unclear,
             "orders at a gateway",
             "are pending ten minutes after their deadline, because their gateway has not reported the state of the payment",
-            "`overdue parked list` names the orders that were given up; the worker's log has the reason why the others wait",
+            "`overdue parked list` shows the orders that were parked; the worker's log has the reason why the others wait",
         ),
         (
             timers,
@@ -150,9 +150,9 @@ async fn stuck_refunds(client: &Client) -> Result<Vec<Finding>, Failure> {
             waiting,
             "refunds",
             "have waited for an hour or more for their gateway to accept them",
-            "`overdue refunds list --state requested` shows the reasons; after a day each needs a person",
+            "`overdue refunds list --state requested` shows the reasons; after a day each needs an operator",
         ),
-        (blocked, "refunds", "need a person", "`overdue refunds list --state needs_person` shows the reasons"),
+        (blocked, "refunds", "need an operator", "`overdue refunds list --state needs_person` shows the reasons"),
     ];
     Ok(counted(findings).collect())
 }
@@ -189,7 +189,7 @@ async fn sweep(book: &dyn OrderBook, is_led: bool) -> Result<Option<Finding>, Bo
 async fn parked_messages(client: &Client) -> Result<Vec<Finding>, Failure> {
     let finding = |ParkedGroup { reason, messages, detail, .. }: ParkedGroup| {
         let detail = detail.map_or_else(String::new, |detail| format!(" ({})", escape(&detail)));
-        let problem = format!("{messages} messages need a person: {}{detail}", escape(&reason));
+        let problem = format!("{messages} messages need an operator: {}{detail}", escape(&reason));
         Finding::new("parked messages", problem, "`overdue parked groups` prints advice for each reason")
     };
     Ok(ParkedTable::new(client.clone()).groups().await?.into_iter().map(finding).collect())

@@ -62,7 +62,7 @@ pub(super) async fn examine(
             }
             Err(SchemaError::Database(error)) => return Err(error.into()),
             Err(error) => {
-                let advice = "nothing else can be checked until the schema fits";
+                let advice = "nothing else can be checked until the schema matches this version";
                 findings.push(Finding::new("schema", error.to_string(), advice));
             }
         }
@@ -107,8 +107,8 @@ fn compare_servers(by_sqlx: &SessionProperties, by_tokio: &SessionProperties) ->
         findings.push(Finding::new("database sessions", problem, advice));
     }
     if by_tokio.in_recovery || by_tokio.read_only {
-        let problem = if by_tokio.in_recovery { "is a standby" } else { "takes no writes" };
-        let advice = "name the primary in the URL, or all hosts, so that Overdue finds the one that takes writes";
+        let problem = if by_tokio.in_recovery { "is a standby" } else { "does not accept writes" };
+        let advice = "name the primary in the URL, or all hosts, so that Overdue finds the one that accepts writes";
         findings.push(Finding::new("database", problem, advice));
     }
     if !by_tokio.is_as_set {
@@ -133,6 +133,6 @@ mod tests {
         };
         assert_eq!(compare_servers(&seen("shop", false), &seen("shop", false)), []);
         assert!(compare_servers(&seen("shop", false), &seen("stock", false))[0].problem.contains("shop"));
-        assert_eq!(compare_servers(&seen("shop", true), &seen("shop", true))[0].problem, "takes no writes");
+        assert_eq!(compare_servers(&seen("shop", true), &seen("shop", true))[0].problem, "does not accept writes");
     }
 }

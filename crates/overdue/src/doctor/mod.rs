@@ -141,7 +141,7 @@ async fn examine_broker(
         let advice = "start no process with these settings";
         report.findings.push(Finding::new("virtual host", refusal(broker.vhost(), &whose), advice));
     } else if others_consume(&client, &broker, &topology).await {
-        let advice = "if this database is no copy, start a worker, or find out why the running workers do not reach the database";
+        let advice = "if this database is not a copy, start a worker, or find out why the running workers do not reach the database";
         report.findings.push(Finding::new("virtual host", OTHERS_CONSUME, advice));
     }
     let now = clock.map(|(clock, at)| clock + at.elapsed());

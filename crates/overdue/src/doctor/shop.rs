@@ -28,7 +28,7 @@ pub(super) async fn examine_database(database: &ShopDatabase) -> Vec<Finding> {
         Err(error) => error,
     };
     let advice = match error.fault {
-        ShopFault::Misconfigured => "`overdue shop check` examines the file of the shop",
+        ShopFault::Misconfigured => "`overdue shop check` tests the shop file",
         _ => "check that the database runs and can be reached from this machine; no order is settled until then",
     };
     vec![Finding::new(object, error.to_string(), advice)]
@@ -58,7 +58,7 @@ pub(super) async fn examine_service(service: &ShopService) -> Vec<Finding> {
         findings.push(Finding::new(
             object,
             problem,
-            "synchronize both clocks by NTP, because deadlines count by the clock of the service",
+            "synchronize both clocks by NTP, because deadlines are compared with the service's clock",
         ));
     }
     findings

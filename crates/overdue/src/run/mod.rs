@@ -39,7 +39,7 @@ pub(crate) struct Args {
     /// Time allowed for the roles to finish their work after SIGTERM or SIGINT
     #[arg(long, env = "OVERDUE_SHUTDOWN_TIMEOUT", default_value_t = HumanDuration(SHUTDOWN_TIMEOUT), value_parser = positive, value_name = "DURATION")]
     shutdown_timeout: HumanDuration,
-    /// Time between two lines of the log about the work done
+    /// Interval between progress summaries in the log
     #[arg(long, hide = true, default_value_t = HumanDuration(REPORT_EVERY), value_parser = positive)]
     report_every: HumanDuration,
 }
@@ -47,13 +47,13 @@ pub(crate) struct Args {
 /// Time allowed for the roles to finish their work after the first signal.
 pub(crate) const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Time between two lines of the log about the work done.
+/// Interval between progress summaries in the log.
 pub(crate) const REPORT_EVERY: Duration = Duration::from_secs(10);
 
 pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     log_panics();
     for variable in ignored_variables() {
-        tracing::warn!(variable, "this variable has no effect; docs/operations.md lists those that have");
+        tracing::warn!(variable, "this variable has no effect; docs/operations.md lists the supported ones");
     }
     args.roles.check()?;
     let shutdown = CancellationToken::new();
@@ -87,7 +87,7 @@ pub(crate) fn watch_signals(shutdown: &CancellationToken) -> Result<(), Failure>
             }
             last = Some(Instant::now());
             if shutdown.is_cancelled() {
-                tracing::warn!("second signal: ending at once; RabbitMQ delivers unfinished messages again");
+                tracing::warn!("second signal: exiting at once; RabbitMQ delivers unfinished messages again");
                 write_last_lines();
                 std::process::exit(code);
             }

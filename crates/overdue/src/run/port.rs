@@ -33,12 +33,12 @@ impl Port {
         let token = settings.token()?;
         if roles.contains(&Role::Api) && token.is_none() && !address.ip().is_loopback() {
             return Err(Failure::settings(format!(
-                "--listen {address} can be reached from other machines: set OVERDUE_API_TOKEN, or listen at 127.0.0.1"
+                "--listen {address} can be reached from other machines: set OVERDUE_API_TOKEN, or listen on 127.0.0.1"
             )));
         }
         let (management, read_database) = (settings.management.management()?, settings.read_database()?);
         let (listener, address) = listen(address, settings.allows_other_port).await.map_err(|error| {
-            let sentence = format!("cannot listen at {address}: {error}");
+            let sentence = format!("cannot listen on {address}: {error}");
             match error.kind() {
                 // Another try may succeed: the program that uses the port may end, and a machine that starts may not
                 // have its address yet.
@@ -62,10 +62,10 @@ impl Port {
         let address = self.address;
         if is_required {
             return Err(Failure::settings(format!(
-                "--listen {address} serves others than this machine, or has a token for them: name the users of the console (OVERDUE_CONSOLE_USERS_FILE), or listen at 127.0.0.1 without a token"
+                "--listen {address} can be reached from other machines, or an API token is set: configure the users of the console (OVERDUE_CONSOLE_USERS_FILE), or listen on 127.0.0.1 without a token"
             )));
         }
-        let reason = "other machines can connect, or there is a token for them, and no users are named (OVERDUE_CONSOLE_USERS_FILE)";
+        let reason = "other machines can connect or an API token is set, and no users are configured (OVERDUE_CONSOLE_USERS_FILE)";
         tracing::info!("there is no console at {address}: {reason}");
         Ok(None)
     }

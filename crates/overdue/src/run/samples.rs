@@ -136,10 +136,10 @@ impl Latest {
             page.gauge("timers_past_due", help, timers as f64)?;
         }
         if let Some(refunds) = self.refunds_needing_person {
-            page.gauge("refunds_needing_person", "Refunds that need a person", refunds as f64)?;
+            page.gauge("refunds_needing_person", "Refunds that need an operator", refunds as f64)?;
         }
         if let Some(parked) = self.parked {
-            page.gauge("parked_messages", "Parked messages that need a person", parked as f64)?;
+            page.gauge("parked_messages", "Parked messages that need an operator", parked as f64)?;
         }
         if self.queues.is_empty() {
             return Ok(());

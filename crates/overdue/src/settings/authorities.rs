@@ -5,7 +5,7 @@ use clap::Args;
 
 use crate::failure::Failure;
 
-/// Certificate authorities of the company's own.
+/// Private certificate authorities.
 #[derive(Debug, Args)]
 pub(crate) struct AuthoritySettings {
     /// File with certificates (PEM) of authorities that may sign the certificates of servers, in addition to those of

@@ -19,7 +19,7 @@ pub(crate) struct BrokerSettings {
     #[arg(long, env = "OVERDUE_AMQP_URL_FILE", value_name = "FILE")]
     amqp_url_file: Option<PathBuf>,
     /// File with certificates (PEM) of authorities that may sign the broker's certificate, in addition to those of the
-    /// system. `--ca-file` serves for all servers, so this setting is not listed
+    /// system. `--ca-file` applies to all servers, so this setting is not listed
     #[arg(long, env = "OVERDUE_AMQP_CA_FILE", value_name = "FILE", hide = true)]
     pub(crate) amqp_ca_file: Option<PathBuf>,
     /// Field that contains the order ID, if your services publish JSON objects of their own: a name (`orderId`) or a

@@ -39,10 +39,10 @@ pub(super) struct CallSettings {
     /// Time that an order waits while its customer is paying; gateways require 5s or more
     #[arg(long, hide = true, value_parser = positive_up_to_a_day)]
     gateway_user_paying_wait: Option<HumanDuration>,
-    /// Minimum time between two answers `no such trade` that together prove it
+    /// Minimum time between the two `no such trade` responses that confirm that a trade does not exist
     #[arg(long, hide = true, value_parser = positive_up_to_a_day)]
     gateway_not_found_gap: Option<HumanDuration>,
-    /// Time for which a gateway must deny a trade that it had confirmed before the order is parked
+    /// Time for which a gateway must report a previously confirmed trade as missing before the order is parked
     #[arg(long, hide = true, value_parser = positive_up_to_a_day)]
     gateway_denied_for: Option<HumanDuration>,
     /// Time after its creation during which a trade may still appear at a gateway that has not found it
@@ -51,7 +51,7 @@ pub(super) struct CallSettings {
     /// Time after the deadline during which waiting for a customer who is paying does not count as an attempt
     #[arg(long, hide = true, value_parser = positive_up_to_a_day)]
     gateway_later_max: Option<HumanDuration>,
-    /// Time after which a refund that its gateway has not accepted needs a person
+    /// Time after which a refund that its gateway has not accepted needs an operator
     #[arg(long, hide = true, value_parser = positive_up_to_a_day)]
     gateway_refund_age_max: Option<HumanDuration>,
 }

@@ -10,8 +10,8 @@ pub(crate) struct LogSettings {
     /// Format of the log, which is written to standard error
     #[arg(long = "log-format", env = "OVERDUE_LOG_FORMAT", default_value = "text", global = true)]
     pub(crate) format: LogFormat,
-    /// Maximum number of log lines that wait while nobody reads standard error. Further lines are dropped and counted,
-    /// so that the work goes on
+    /// Maximum number of log lines that are buffered while standard error is not read. Further lines are dropped and
+    /// counted, so that logging never blocks
     #[arg(long = "log-lines-max", default_value_t = 16_384, global = true, hide = true)]
     pub(crate) lines_max: usize,
     /// URL of the collector that receives traces by OTLP over HTTP (JSON): `http://collector:4318/v1/traces`. Needs a

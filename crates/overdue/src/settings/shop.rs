@@ -14,7 +14,7 @@ use super::secret::{url_or_file, value_or_file};
 use super::service_url::service_url;
 use crate::failure::Failure;
 
-/// Service or database of the shop that has the orders. Without it, orders are in Overdue's database.
+/// Service or database of the shop that stores the orders. Without it, orders are in Overdue's database.
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Orders in the shop")]
 pub(crate) struct ShopSettings {
@@ -132,7 +132,7 @@ impl ShopSettings {
 
     /// Returns the settings of the service that records payments, which the file of the shop names.
     pub(crate) fn payment_service(&self, url: &str) -> Result<ShopServiceSettings, Failure> {
-        const NAME: &str = "`url` under `payment` in the file of the shop";
+        const NAME: &str = "`url` under `payment` in the shop file";
         let parsed = url.parse().map_err(|error| Failure::settings(format!("{NAME} is not valid: {error}")))?;
         let missing = || Failure::settings(format!("{NAME} needs OVERDUE_SHOP_SECRET, which signs the requests"));
         self.service_at(service_url(&parsed, NAME)?, self.secret()?.ok_or_else(missing)?)

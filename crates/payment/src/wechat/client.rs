@@ -226,8 +226,9 @@ impl Client {
         let signed = Signed::read(response.headers())?;
         let candidates = KeyRing::new(fetched.clone());
         let signer = candidates.find(signed.serial, now).or_else(|| self.keys.find(signed.serial, now));
-        let signer = signer
-            .ok_or_else(|| GatewayFault::Protocol("none of the certificates has signed their list".to_owned()))?;
+        let signer = signer.ok_or_else(|| {
+            GatewayFault::Protocol("the list of certificates is not signed by any of them".to_owned())
+        })?;
         signed.verify(&signer, response.body())?;
         let serials: Vec<&str> = fetched.iter().map(|key| key.serial.as_str()).collect();
         tracing::info!(?serials, "the payment gateway has new certificates");

@@ -68,7 +68,7 @@ impl Shop for ShopTables {
                 LoadedShopOrder::Order(order) => match self.unqueried_trade(&order, &gateways) {
                     Some(gateway) if order.status == OrderStatus::Pending && order.deadline.is_past(now) => {
                         LoadResult::Locked(format!(
-                            "its trade at {gateway} cannot be queried: set the settings of this gateway, or add it to `unqueried_gateways` in the file of the shop"
+                            "its trade at {gateway} cannot be queried: configure this gateway, or add it to `unqueried_gateways` in the shop file"
                         ))
                     }
                     _ => LoadResult::Order(reported(order, &gateways)),

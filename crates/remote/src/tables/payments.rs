@@ -41,7 +41,7 @@ impl Recorded {
             OrderStatus::Paid => Outcome::Done(None),
             // Only an order that Overdue has closed is unpaid for certain. A refund would be wrong if `paid` missed a status.
             OrderStatus::Cancelled | OrderStatus::Closed => Outcome::Refused(format!(
-                "{gateway} has received payment {trade_no}, but the shop has ended the order without it: refund it at the gateway, or correct `paid` in the file of the shop"
+                "{gateway} has received payment {trade_no}, but the shop has ended the order without it: refund it at the gateway, or correct `paid` in the shop file"
             )),
         }
     }

@@ -76,7 +76,7 @@ impl RetryUntil {
         self.waits.inc();
         let delay = delays.next_delay();
         if self.expires_at.is_some_and(|end| Instant::now() + delay > end) {
-            tracing::warn!(%error, "{problem}; given up for now");
+            tracing::warn!(%error, "{problem}; no time is left for another retry");
             return Err(Interrupted);
         }
         if let Some(more) = self.warnings.lets_through(&format!("{problem}: {error}")) {

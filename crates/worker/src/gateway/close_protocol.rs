@@ -144,8 +144,8 @@ fn describe_close(outcome: &CloseOutcome) -> String {
         CloseOutcome::AlreadyPaid => "too late, already paid",
         CloseOutcome::InProgress => "the customer is paying",
         CloseOutcome::NotFound => "no such trade",
-        CloseOutcome::TooEarly => "too young to be closed",
-        CloseOutcome::Unsupported => "this gateway closes no trades",
+        CloseOutcome::TooEarly => "too new to be closed",
+        CloseOutcome::Unsupported => "this gateway cannot close trades",
     };
     text.to_owned()
 }

@@ -55,10 +55,10 @@ impl<'a> GatewayQueries<'a> {
     /// Returns the client of a gateway, or the verdict if there is none.
     fn client(&self, gateway: &str) -> Result<Arc<GatewayClient>, Verdict> {
         if self.gateways.is_gone(gateway) {
-            let detail = format!("nobody can query the account {gateway} about the payment");
+            let detail = format!("the account {gateway} cannot be queried about the payment");
             return Err(Verdict::person(ParkReason::AccountGone, detail));
         }
-        let held = || Verdict::Held(format!("no settings of the payment gateway {gateway} are given here"));
+        let held = || Verdict::Held(format!("the payment gateway {gateway} is not configured in this process"));
         self.gateways.client(gateway).ok_or_else(held)
     }
 

@@ -21,12 +21,12 @@ pub struct GatewaySettings {
     pub back_off: Policy,
     /// Number of attempts without a result after which an order is parked. With the default delays, 60 take nine hours.
     pub attempts_max: u32,
-    /// Time after its deadline during which an order may wait for something that is no failure, such as a customer who
-    /// is paying, without spending attempts.
+    /// How long past its deadline an order may wait, for example for a paying customer, before waiting uses up
+    /// attempts.
     pub later_max: Duration,
     /// Delay of an order while its gateway cannot be called at all.
     pub unavailable_delay: Duration,
-    /// Age after which a refund that the gateway has not accepted needs a person.
+    /// Age after which a refund that the gateway has not accepted needs an operator.
     pub refund_age_max: Duration,
     /// Delay after which a trade that the gateway did not find when its order was closed is queried once more.
     pub look_again_after: Duration,

@@ -30,7 +30,7 @@ pub enum NotificationError {
     #[error(transparent)]
     Refused(GatewayFault),
     /// The paid order cannot be read or changed now. The gateway must send the notification again.
-    #[error("order {0} cannot take the payment now: {1}")]
+    #[error("the payment of order {0} cannot be recorded now: {1}")]
     Later(OrderId, String),
     /// The paid order does not exist yet: its transaction may be open, or it lives in the shop's service and is not
     /// due. The gateway must send the notification again.

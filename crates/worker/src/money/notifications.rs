@@ -105,7 +105,9 @@ impl Notifications {
         let progress = match refund.state {
             RefundState::Succeeded => RefundProgress::Succeeded(refund.succeeded_at),
             RefundState::Abnormal => RefundProgress::NeedsPerson("the gateway cannot complete it".to_owned()),
-            RefundState::Closed => RefundProgress::NeedsPerson("the gateway gave it up".to_owned()),
+            RefundState::Closed => {
+                RefundProgress::NeedsPerson("the gateway has closed the refund without paying it".to_owned())
+            }
             _ => return Ok(NotificationOutcome::Nothing),
         };
         // A repeated notification, or one that a query has overtaken, records nothing.
@@ -161,7 +163,12 @@ impl Notifications {
             if !self.book.record_unmatched(&payment).await? {
                 return Ok(NotificationOutcome::Nothing);
             }
-            tracing::error!(gateway, trade = trade_no, problem, "a payment cannot be credited; it needs a person");
+            tracing::error!(
+                gateway,
+                trade = trade_no,
+                problem,
+                "a payment cannot be assigned to its order; an operator must decide"
+            );
         }
         Ok(outcome)
     }

@@ -152,11 +152,13 @@ impl Refunder {
                 RefundState::Processing => RefundProgress::Again {
                     step: RefundStep::Query,
                     attempts: 0,
-                    problem: (due.age > LONG).then(|| "it has been on its way for more than a week".to_owned()),
+                    problem: (due.age > LONG).then(|| "it has been processing for more than a week".to_owned()),
                     wait: (due.age / 10).clamp(settings.back_off.initial, settings.back_off.max),
                 },
                 RefundState::NotFound => retry(RefundStep::Request, "the gateway has no such refund".to_owned(), false),
-                RefundState::Closed => RefundProgress::NeedsPerson("the gateway gave it up".to_owned()),
+                RefundState::Closed => {
+                    RefundProgress::NeedsPerson("the gateway has closed the refund without paying it".to_owned())
+                }
                 RefundState::Abnormal => RefundProgress::NeedsPerson(
                     "the gateway cannot complete it (the customer's account may be gone); complete it there".to_owned(),
                 ),
@@ -190,7 +192,7 @@ impl Refunder {
                 tracing::info!(order = %due.order_id, refund = due.refund_no, "a refund has arrived");
             }
             RefundProgress::NeedsPerson(problem) => {
-                tracing::error!(order = %due.order_id, refund = due.refund_no, problem, "a refund needs a person");
+                tracing::error!(order = %due.order_id, refund = due.refund_no, problem, "a refund needs an operator");
             }
             RefundProgress::Again { problem: Some(problem), wait, .. } => {
                 let retry_in_s = wait.as_secs();
@@ -224,8 +226,8 @@ fn describe(step: RefundStep, progress: &RefundProgress) -> String {
     let step = if step == RefundStep::Request { "requested" } else { "queried" };
     match progress {
         RefundProgress::Succeeded(_) => format!("{step}: arrived"),
-        RefundProgress::NeedsPerson(why) => format!("{step}: a person is needed: {why}"),
+        RefundProgress::NeedsPerson(why) => format!("{step}: needs an operator: {why}"),
         RefundProgress::Again { problem: Some(problem), .. } => format!("{step}: {problem}"),
-        RefundProgress::Again { .. } => format!("{step}: accepted, on its way"),
+        RefundProgress::Again { .. } => format!("{step}: accepted, processing"),
     }
 }

@@ -45,7 +45,7 @@ pub enum BulkError {
     #[error(transparent)]
     Broker(#[from] PublishError),
     /// The action was stopped.
-    #[error("the process was told to stop")]
+    #[error("the process is shutting down")]
     Stopped,
 }
 

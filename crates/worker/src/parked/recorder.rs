@@ -76,7 +76,7 @@ impl ParkedRecorder {
             if has_ended {
                 resubscriptions += 1;
                 if resubscriptions > RESUBSCRIPTIONS_MAX {
-                    break Err("the broker ends the subscription again and again".to_owned());
+                    break Err("the broker repeatedly cancels the subscription".to_owned());
                 }
                 queue = open().await?;
             }
@@ -130,7 +130,7 @@ impl ParkedRecorder {
             tracing::warn!(
                 messages = messages.len(),
                 reason = messages[0].reason,
-                "messages wait for a person; `overdue parked list` shows them"
+                "messages wait for an operator; `overdue parked list` shows them"
             );
         }
     }

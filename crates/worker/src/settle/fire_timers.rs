@@ -91,13 +91,13 @@ impl SharedTimers {
         }
         let now = batch.settled.time.now();
         for id in std::mem::take(&mut batch.open) {
-            let why = "it changes between each load and fire".to_owned();
+            let why = "it changes every time between being loaded and being fired".to_owned();
             let outcome = Outcome::reload_when_unlocked(batch.attempts(&id), why, now);
             batch.end(id, outcome);
         }
         for (reason, timers) in batch.parked() {
             let (example, detail) = timers[0];
-            tracing::error!(timers = timers.len(), %example, %reason, detail, "timers are parked; a person must look at them");
+            tracing::error!(timers = timers.len(), %example, %reason, detail, "timers are parked; an operator must review them");
         }
         self.metrics.count_timers(batch.settled.outcomes.values());
         Ok(batch.settled)

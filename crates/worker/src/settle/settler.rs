@@ -196,7 +196,7 @@ impl Settler {
         let faults = self.book.writes.judge(&failed, progress.after_successes);
         let detail = format!("{ROUNDS_MAX} attempts to close it changed nothing");
         if faults.contains(&Fault::Book) {
-            self.book.writes.hold_back(&format!("every order stays as it is: {detail}"));
+            self.book.writes.hold_back(&format!("all orders stay unchanged: {detail}"));
         }
         for (id, fault) in open.into_iter().zip(faults) {
             let outcome = match fault {
@@ -220,7 +220,7 @@ impl Settler {
         unmatched: &[UnmatchedPayment],
         retry_until: &RetryUntil,
     ) -> Result<Vec<(OrderId, ItemReply<()>)>, Interrupted> {
-        const PROBLEM: &str = "money that cannot be credited cannot be recorded";
+        const PROBLEM: &str = "unassigned payments cannot be recorded";
         let mut unrecorded = Vec::new();
         for payment in unmatched {
             let UnmatchedPayment { id, gateway, trade_no, problem, .. } = payment;
@@ -230,7 +230,7 @@ impl Settler {
                     gateway,
                     trade = trade_no,
                     problem,
-                    "money has come in that cannot be credited; it needs a person"
+                    "a payment cannot be assigned to its order; an operator must decide"
                 );
             }
             if let (Err(error), Some(id)) = (recorded, id) {
@@ -314,7 +314,7 @@ impl Settler {
         }
         for (reason, orders) in batch.parked() {
             let (example, detail) = orders[0];
-            tracing::error!(orders = orders.len(), %example, %reason, detail, "orders are parked; a person must look at them");
+            tracing::error!(orders = orders.len(), %example, %reason, detail, "orders are parked; an operator must review them");
         }
         for (why, orders) in held.into_iter().filter(|(why, _)| self.warnings.lets_through(why).is_some()) {
             let example = orders.first().map_or("", |id| id.as_str());

@@ -37,7 +37,7 @@ pub struct SharedTimers {
 const REQUESTS_MAX: usize = 16;
 
 /// Log message while no command can be executed.
-pub(crate) const COMMANDS_PROBLEM: &str = "commands to arm and cancel timers are not taken";
+pub(crate) const COMMANDS_PROBLEM: &str = "commands to arm and cancel timers cannot be executed";
 
 impl SharedTimers {
     /// Returns shared timers without a history. `expected_kinds` are the kinds that may fire (`None`: all). Calls are

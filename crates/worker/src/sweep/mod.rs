@@ -81,7 +81,7 @@ impl Sweep {
             match self.run_round(lock).await {
                 Ok(()) => drop(self.metrics.sweep_rounds.inc()),
                 Err(IncompleteRound::LockLost(error)) => {
-                    tracing::warn!(%error, "this process gives up the lead of the sweep; another one may take over");
+                    tracing::warn!(%error, "this process stops leading the sweep; another one may take over");
                     return;
                 }
                 Err(IncompleteRound::Interrupted | IncompleteRound::NoPages) => {}

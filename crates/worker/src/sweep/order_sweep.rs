@@ -161,7 +161,7 @@ impl OrderSweep {
         self.metrics.rescued.inc_by(rescued);
         self.metrics.moved.inc_by(moved);
         if rescued > 0 {
-            tracing::warn!(orders = rescued, "the sweep has settled orders that no message brought in time");
+            tracing::warn!(orders = rescued, "the sweep has settled orders whose messages did not arrive in time");
         }
         if moved > 0 {
             tracing::info!(orders = moved, "the sweep has settled orders whose deadline was moved into the past");

@@ -85,7 +85,7 @@ impl TimerSweep {
         }
         self.metrics.timers_rescued.inc_by(rescued);
         if rescued > 0 {
-            tracing::warn!(timers = rescued, "the sweep has fired timers that no message brought in time");
+            tracing::warn!(timers = rescued, "the sweep has fired timers whose messages did not arrive in time");
         }
     }
 

@@ -40,7 +40,7 @@ metadata:
   name: {{ include "overdue.name" . }}
   labels: {{- merge (dict) .Values.prometheusRule.labels (include "overdue.labels" . | fromYaml) | toYaml | nindent 4 }}
 spec:
-  {{- required "files/alerts.yml is missing: take the chart with its symbolic links" (.Files.Get "files/alerts.yml") | nindent 2 }}
+  {{- required "files/alerts.yml is missing: copy the chart together with the targets of its symbolic links" (.Files.Get "files/alerts.yml") | nindent 2 }}
 {{- end }}
 {{- if .Values.dashboard.enabled }}
 ---
@@ -51,5 +51,5 @@ metadata:
   labels: {{- merge (dict) .Values.dashboard.labels (include "overdue.labels" . | fromYaml) | toYaml | nindent 4 }}
 data:
   overdue.json: |
-    {{- required "files/dashboard.json is missing: take the chart with its symbolic links" (.Files.Get "files/dashboard.json") | nindent 4 }}
+    {{- required "files/dashboard.json is missing: copy the chart together with the targets of its symbolic links" (.Files.Get "files/dashboard.json") | nindent 4 }}
 {{- end }}

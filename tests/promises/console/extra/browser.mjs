@@ -90,7 +90,7 @@ const scenarios = {
     await page.getByRole("button", { name: "Undo" }).click();
     must(await page.getByText(/\d restored/).isVisible(), "the drop is undone");
     await page.getByRole("link", { name: "中文" }).click();
-    must((await page.locator("h1").textContent()) === "死信", "the page speaks Chinese");
+    must((await page.locator("h1").textContent()) === "异常消息", "the page speaks Chinese");
     await context.close();
   },
 

@@ -32,7 +32,7 @@ impl GatewayEntry {
 pub enum GatewayConflict {
     /// The gateway is registered for another account.
     #[error(
-        "the gateway {name} is registered for {registered}, but the settings here are for {here}, whose trades are others. Correct the settings. Or, if the account has changed, add the settings of the previous one as OVERDUE_PREVIOUS_…, or run `overdue gateway forget {name}`"
+        "the gateway {name} is registered for {registered}, but this process is configured for {here}, which has different trades. Correct the settings. Or, if the account has changed, add the settings of the previous one as OVERDUE_PREVIOUS_…, or run `overdue gateway forget {name}`"
     )]
     Account {
         /// Name of the gateway.
@@ -54,7 +54,7 @@ pub enum GatewayConflict {
     },
     /// The database is a copy of the one that registered the accounts.
     #[error(
-        "this database is a copy of {owner}, whose customers' payments it has, and must not use the same accounts at payment gateways ({names}). If it has replaced the other database, as after a restore, run `overdue topology claim`. If it is a copy for tests, run `overdue gateway forget NAME --copy` for each gateway"
+        "this database is a copy of {owner} and contains its customers' payments, so it must not use the same accounts at payment gateways ({names}). If it has replaced the other database, as after a restore, run `overdue topology claim`. If it is a copy for tests, run `overdue gateway forget NAME --copy` for each gateway"
     )]
     Copy {
         /// Names of the gateways.

@@ -59,9 +59,9 @@ impl PaymentOutcome {
             Self::Late => "the order had ended, so the payment is refunded",
             Self::AlreadyRecorded => "the payment was recorded before",
             Self::Duplicate => "the order was paid before, so the payment is refunded",
-            Self::Disputed => "the order was paid in another way, so a person must decide",
-            Self::Shared => "the transaction is recorded for another trade, so a person must decide",
-            Self::PartlyReturned => "a part of it was refunded by hand, so a person must decide",
+            Self::Disputed => "the order was paid in another way, so an operator must decide",
+            Self::Shared => "the transaction is recorded for another trade, so an operator must decide",
+            Self::PartlyReturned => "a part of it was refunded by hand, so an operator must decide",
             Self::Unchanged => "the order stayed pending",
         }
     }

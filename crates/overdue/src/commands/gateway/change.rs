@@ -13,10 +13,11 @@ use crate::settings::GatewayName;
 #[derive(Debug, Clone, Copy, clap::Args)]
 #[group(multiple = false)]
 pub(crate) struct Trades {
-    /// Give the orders of an account that nobody can query to an operator. Pending orders are parked at their deadline
+    /// Leave the orders to an operator, because the account cannot be queried. Pending orders are parked at their
+    /// deadline
     #[arg(long)]
     gone: bool,
-    /// Never query the payments that this database was copied with, because it is a copy for tests
+    /// Never query the payments that were copied with this database, because it is a copy for tests
     #[arg(long)]
     copy: bool,
 }
@@ -70,13 +71,13 @@ pub(super) async fn forget(client: &Client, name: &str, Trades { gone, copy }: T
     match (gateway.foreign_owner(&places), copy) {
         // A snapshot of a whole server cannot be told from the original, but nobody works on it yet.
         (None, true) if Processes::new(client.clone()).all().await?.iter().any(|process| !process.is_silent()) => {
-            let advice = "processes work on this database, so it is no copy for tests. If it is, stop them, and try again after a minute";
+            let advice = "processes are using this database, so it does not seem to be a copy for tests. If it is, stop them, and try again after a minute";
             return Err(Failure::negative(advice.to_owned()));
         }
         (_, true) => {
             book::disown_gateway(client, book::gateway_of(name)).await?;
             print(format_args!(
-                "the payments at {name} that this database was copied with are never queried; the next process that starts with settings of the gateway registers its own account"
+                "the payments at {name} that were copied with this database are never queried; the next process that starts with settings of the gateway registers its own account"
             ));
             return Ok(());
         }
@@ -123,7 +124,7 @@ async fn keep(client: &Client, gateway: &RegisteredGateway, trades: &OpenTrades)
         refusal += &format!("A process with another account of {name} may start within 24 hours. ");
     }
     refusal += &format!(
-        "Only {account} is queried about these payments, so add its settings to the processes, as {settings}. If nobody can query it, `overdue gateway forget '{name}' --gone` gives the orders to an operator"
+        "Only {account} is queried about these payments, so add its settings to the processes, as {settings}. If it cannot be queried, `overdue gateway forget '{name}' --gone` leaves the orders to an operator"
     );
     Ok(Failure::negative(refusal))
 }

@@ -108,7 +108,7 @@ fn table(gateways: &[RegisteredGateway]) -> Table {
         let is_default = if gateway.is_default { "yes" } else { "" };
         let since = gateway.registered_at.format(&Rfc3339).unwrap_or_default();
         let account = match gateway.account.as_deref() {
-            _ if gateway.is_gone => "given up: an operator decides about its payments",
+            _ if gateway.is_gone => "gone: an operator decides about its payments",
             _ if gateway.replaced_at.is_some() => "replaced: it keeps its open payments",
             account => account.unwrap_or("registered by the next process"),
         };

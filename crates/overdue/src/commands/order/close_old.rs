@@ -31,7 +31,7 @@ async fn release(client: &Client, stock: &OldStock) -> Result<i64, Failure> {
     if book::has_orders_in_shop_tables(client).await? {
         return match stock.without_stock {
             true => Err(Failure::settings(
-                "the file of the shop says what a close changes: run the command without --without-stock".to_owned(),
+                "the shop file defines what a close changes: run the command without --without-stock".to_owned(),
             )),
             false => book::close_held_shop_orders(client).await?.ok_or_else(|| {
                 let advice = "wait until the log of `overdue run` has reported their number, and try again";

@@ -60,17 +60,17 @@ pub(crate) enum Args {
         /// ID of the order
         id: OrderId,
     },
-    /// Accept a payment that needs a person, for example because of its amount, and mark its order as paid, even after
-    /// the deadline
+    /// Accept a payment that needs an operator, for example because of its amount, and mark its order as paid, even
+    /// after the deadline
     AcceptPayment {
         #[command(flatten)]
         decision: DecideArgs,
-        /// Amount that is left of a payment of which a part was refunded at the gateway, in the smallest unit of the
-        /// currency; default: the amount that the gateway has reported
+        /// Remaining amount of a payment that was partly refunded at the gateway, in the smallest unit of the currency;
+        /// default: the amount that the gateway has reported
         #[arg(long, value_parser = clap::value_parser!(i64).range(1..))]
         amount_minor: Option<i64>,
     },
-    /// Refund a payment that needs a person; its order closes if the deadline has passed
+    /// Refund a payment that needs an operator; its order closes if the deadline has passed
     ReturnPayment(DecideArgs),
     /// Reopen a closed order, reserve its stock again and set a new deadline
     Reopen {
@@ -86,7 +86,7 @@ pub(crate) enum Args {
         /// Time from now that the customer has to pay
         #[arg(long, default_value = "30m", value_parser = positive, value_name = "DURATION")]
         payment_timeout: HumanDuration,
-        /// Person who requested the change: role and name, such as `support:alice`
+        /// Operator who requested the change: role and name, such as `support:alice`
         #[arg(long, value_parser = operator, value_name = "ROLE:NAME")]
         operator: Option<Operator>,
     },
@@ -124,7 +124,7 @@ pub(crate) struct DecideArgs {
     /// Reason, which is stored in the log of the order or with the refund
     #[arg(long, value_name = "TEXT")]
     reason: String,
-    /// Person who requested the change: role and name, such as `support:alice`
+    /// Operator who requested the change: role and name, such as `support:alice`
     #[arg(long, value_parser = operator, value_name = "ROLE:NAME")]
     operator: Option<Operator>,
 }

@@ -49,7 +49,7 @@ impl PrivateMariaDb {
     pub(super) async fn start() -> Result<Self, Failure> {
         if let Some(program) = missing_program(&std::env::var("PATH").unwrap_or_default()) {
             return Err(Failure::settings(format!(
-                "{program} is missing, which the shop's tables need: install MariaDB (Debian: `sudo apt-get install mariadb-server-core mariadb-client-core`), or set OVERDUE_SHOP_DATABASE_URL to an empty database of a MySQL or MariaDB"
+                "{program} is missing, but the shop's tables need it: install MariaDB (Debian: `sudo apt-get install mariadb-server-core mariadb-client-core`), or set OVERDUE_SHOP_DATABASE_URL to an empty MySQL or MariaDB database"
             )));
         }
         let folder = std::env::temp_dir().join(format!("overdue-mariadb-{}", uuid::Uuid::now_v7().simple()));

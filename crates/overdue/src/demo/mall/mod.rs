@@ -59,7 +59,7 @@ pub(super) async fn play(args: &Args) -> Result<Report, Failure> {
     if url.is_some() {
         return play_at(args, &server, args.shop_database.clone()).await;
     }
-    print("Starting a MariaDB for the tables of the shop.");
+    print("Starting MariaDB for the shop's tables.");
     let mariadb = PrivateMariaDb::start().await?;
     let report = play_at(args, &server, ShopDatabaseSettings::at(&mariadb.url())).await;
     mariadb.stop().await;
@@ -100,7 +100,7 @@ async fn sell(args: &Args, server: &Broker, database: ShopDatabaseSettings, mall
     let shop_file = gateway.file("mall.toml", &shop_file::text())?;
     let settings = ShopSettings::described_by(shop_file, database);
     let deployment = Deployment::start(args, server, &gateway, settings).await?;
-    print("Overdue warns of payments that the shop has missed, and of those that Alipay does not know yet.");
+    print("Overdue warns of payments that the shop has missed, and of trades that Alipay cannot find yet.");
     wait_for_search(&args.database).await?;
 
     let overdue = servers::pool(&args.database, 1, Purpose::Shop)?;

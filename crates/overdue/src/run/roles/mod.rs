@@ -128,7 +128,7 @@ impl Roles {
                     Some(Ok(Ok(()))) => {}
                     // A role that fails ends the process, so that its supervisor starts it again.
                     Some(Ok(Err(failure))) => break Some(failure),
-                    Some(Err(error)) => break Some(anyhow!("a role broke: {error}").into()),
+                    Some(Err(error)) => break Some(anyhow!("a role crashed: {error}").into()),
                 },
                 _ = report.tick() => {
                     let summary = self.metrics.summary();
@@ -139,7 +139,7 @@ impl Roles {
                 }
                 () = &mut timed_out => {
                     let waited = humantime::format_duration(shutdown_timeout);
-                    return Err(Failure::new(Kind::Unfinished, anyhow!("not finished within {waited}; unfinished messages come again")));
+                    return Err(Failure::new(Kind::Unfinished, anyhow!("not finished within {waited}; unfinished messages are delivered again")));
                 }
             }
         };

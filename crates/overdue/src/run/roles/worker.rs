@@ -18,9 +18,9 @@ pub(super) fn start(context: &Context<'_>, broker: &Broker, books: &Books, tasks
     let refunder = Refunder::new(Refunds::new(client.clone()), orders.clone(), gateways.clone());
     let worker = Worker::new(broker.clone(), orders, timers, lanes, gateways.clone(), pipelines);
     let until = shutdown.clone();
-    tasks.spawn_fallible(
-        async move { Ok(worker.run(until).await.map_err(|error| anyhow!("the worker broke: {error}"))?) },
-    );
+    tasks.spawn_fallible(async move {
+        Ok(worker.run(until).await.map_err(|error| anyhow!("the worker crashed: {error}"))?)
+    });
     let parked = ParkedTable::new(client);
     tasks.spawn(ParkedRecorder::new(broker.clone(), parked, confirm_timeout, shutdown.clone()).run());
     // Refunds need no broker.

@@ -78,7 +78,7 @@ async fn once_more(probes: &Probes, items: &[Value]) -> Result<(), String> {
         let outcomes = probes.settle(items).await?;
         let busy = outcomes.iter().any(|outcome| ["locked", "later"].contains(&outcome.as_str()));
         if !busy || tokio::time::Instant::now() > deadline {
-            return outcomes.iter().try_for_each(|outcome| is("outcome of the same once more", outcome, &["done"]));
+            return outcomes.iter().try_for_each(|outcome| is("outcome of the repeated request", outcome, &["done"]));
         }
         tokio::time::sleep(Duration::from_millis(50)).await;
     }

@@ -2,7 +2,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-/// Time for which a row that was held for long is not waited for. After it, calls wait for the row again.
+/// How long calls skip a row after finding it locked for long.
 const SKIPPED_FOR: Duration = Duration::from_secs(5);
 
 /// Row that another transaction holds.

@@ -22,7 +22,7 @@ payment as (
 )
 insert into refunds as r (refund_no, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason, state, problem, said, went_back)
 select 'unplaced-' || md5(gateway || ' ' || trade_no || ' ' || coalesce(transaction_id, '')), id, gateway, trade_no, transaction_id,
-       amount_minor, currency, 'the money cannot be placed', 'needs_person', problem, said, went_back
+       amount_minor, currency, 'the payment cannot be assigned to an order', 'needs_person', problem, said, went_back
 from unmatched
 -- More of the money may have been refunded at the gateway since the last report.
 on conflict (refund_no) do update

@@ -102,7 +102,7 @@ impl RemoteOrderTable {
             from: None,
             transaction_id: Some(&payment.receipt.transaction_id),
         });
-        self.change_statuses(&changes.collect::<Vec<_>>(), "as the shop has it").await
+        self.change_statuses(&changes.collect::<Vec<_>>(), "status reported by the shop").await
     }
 
     async fn change_statuses(&self, changes: &[StatusChange<'_>], reason: &str) -> Result<(), BookError> {

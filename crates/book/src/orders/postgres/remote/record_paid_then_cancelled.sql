@@ -44,7 +44,7 @@ from before
 join recorded on recorded.order_id = before.id
 cross join lateral (values
     (1, before.status, 'paid', 'the shop has recorded payment ' || recorded.transaction_id),
-    (2, 'paid', 'cancelled', 'the shop has ended it since, and gives its money back')
+    (2, 'paid', 'cancelled', 'the shop has since cancelled it, and refunds the payment')
 ) as step (number, from_status, to_status, reason)
 where step.from_status <> step.to_status
 order by before.id collate "C", step.number
