@@ -466,7 +466,7 @@ async fn what_a_gateway_cannot_take_is_refused_when_it_is_written() {
     assert!(matches!(world.create(&new("long-enough", 0)).await, Err(OrderError::NothingToPay)));
     let at_default = |id| NewOrder { gateway: None, ..new(id, 1999) };
     let refused = world.create(&at_default("o-1")).await.unwrap_err();
-    assert!(refused.to_string().contains("no trade number like that"), "{refused}");
+    assert!(refused.to_string().contains("does not accept its ID as a trade number"), "{refused}");
     let (good, free) =
         (world.create(&at_default("order-1")).await.unwrap(), world.create(&at_default("order-2")).await.unwrap());
     let insert = |id: &OrderId, trade_no: &str| {

@@ -321,7 +321,7 @@ async fn bad_calls_say_what_is_wrong_and_change_nothing() {
         ("overdue_arm('receipt', '1', null)", "a timer cannot be due at null"),
         ("overdue_arm('receipt', '1', '9999-12-31Z')", "a timer cannot be due at 9999-12-31"),
         ("overdue_arm('receipt', '1', 'infinity')", "a timer cannot be due at infinity"),
-        ("overdue_arm('receipt', '1', now(), to_json(repeat('x', 8191)))", "at most 8192 bytes, these are 8193"),
+        ("overdue_arm('receipt', '1', now(), to_json(repeat('x', 8191)))", "at most 8192 bytes, but has 8193"),
     ] {
         let error =
             sqlx::query(sqlx::AssertSqlSafe(format!("select {call}"))).execute(&mut *connection).await.unwrap_err();

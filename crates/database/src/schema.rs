@@ -9,7 +9,7 @@ use crate::schema_error::SchemaError;
 use crate::tables::{SHOP_TABLES, TABLES};
 
 /// Files of `migrations/`. The macro of sqlx for them would cost half a minute of compile time.
-const FILES: [(&str, &str); 27] = [
+const FILES: [(&str, &str); 28] = [
     ("0001_orders", include_str!("../../../migrations/0001_orders.sql")),
     ("0002_payments", include_str!("../../../migrations/0002_payments.sql")),
     ("0003_events", include_str!("../../../migrations/0003_events.sql")),
@@ -37,6 +37,7 @@ const FILES: [(&str, &str); 27] = [
     ("0025_seen_trades", include_str!("../../../migrations/0025_seen_trades.sql")),
     ("0026_shop_tables", include_str!("../../../migrations/0026_shop_tables.sql")),
     ("0027_shop_search", include_str!("../../../migrations/0027_shop_search.sql")),
+    ("0028_error_texts", include_str!("../../../migrations/0028_error_texts.sql")),
 ];
 
 /// Table that records the applied migrations. It is Overdue's own, because a shop may also use sqlx in the same
