@@ -117,10 +117,12 @@ impl Gateways {
         self.accounts.is_empty()
     }
 
-    /// Returns the names of the gateways.
+    /// Returns the names of the gateways, in alphabetical order.
     #[must_use]
     pub fn names(&self) -> Vec<String> {
-        self.routes().clients.keys().cloned().collect()
+        let mut names: Vec<String> = self.routes().clients.keys().cloned().collect();
+        names.sort();
+        names
     }
 
     /// Returns the entries under which the gateways are registered in the database, so that every process queries the
