@@ -8,7 +8,8 @@ use data_encoding::BASE64;
 use http::HeaderName;
 use http::header::{AUTHORIZATION, HOST, ORIGIN};
 
-use crate::users::{Role, TooManyAttempts, Users};
+use crate::users::{TooManyAttempts, Users};
+use crate::users_file::Role;
 
 /// Ways to log in: by password, or by a proxy that has authenticated the user. If neither is configured, only requests
 /// from this machine are accepted, and they may do everything.

@@ -34,9 +34,11 @@ mod samples;
 mod snapshot;
 mod text;
 mod users;
+mod users_file;
 
 pub use access::{Access, TrustedProxy};
 pub use actions::Action;
 pub use console::{CheckRunner, Context};
 pub use router::{PAGES, router};
-pub use users::{InvalidUsers, Role, Users, hash_password};
+pub use users::{Users, hash_password};
+pub use users_file::{InvalidUsers, PASSWORD_CHARACTERS_MIN, Role};

@@ -5,7 +5,7 @@ use crate::access::Visitor;
 use crate::parameters::Parameters;
 use crate::reference::{relative, to_root};
 use crate::text::{Language, Texts};
-use crate::users::Role;
+use crate::users_file::Role;
 
 /// Request of an authenticated user for a page.
 #[derive(Debug, Clone)]

@@ -16,7 +16,7 @@ use crate::page_request::PageRequest;
 use crate::paid_meter::PaidRate;
 use crate::snapshot::{Books, LastAnswer, Snapshot};
 use crate::text::Language;
-use crate::users::Role;
+use crate::users_file::Role;
 
 pub(crate) fn now() -> OffsetDateTime {
     OffsetDateTime::UNIX_EPOCH + Duration::from_secs(1_796_104_830)

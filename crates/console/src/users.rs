@@ -1,4 +1,4 @@
-//! Users of the console, as a TOML file lists them: names, roles and hashed passwords.
+//! Users of the console, and the check of their passwords.
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
@@ -10,27 +10,10 @@ use argon2::Argon2;
 use argon2::password_hash::rand_core::OsRng;
 use argon2::password_hash::{PasswordHash, PasswordHasher, PasswordVerifier, SaltString};
 use governor::{DefaultKeyedRateLimiter, Quota, RateLimiter};
-use serde::Deserialize;
 use sha2::{Digest, Sha256};
 use tokio::sync::Semaphore;
 
-/// Permissions of a user.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Role {
-    /// May see everything and change nothing.
-    Look,
-    /// May also run actions.
-    Act,
-}
-
-#[derive(Debug, Clone, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct User {
-    role: Role,
-    /// Hash that `overdue console-password` prints. Users without one can only log in through a trusted proxy.
-    password: Option<String>,
-}
+use crate::users_file::{self, InvalidUsers, NAME_BYTES_MAX, Password, Role, User};
 
 /// Users of the file.
 pub struct Users {
@@ -46,24 +29,16 @@ pub struct Users {
     /// Limits guesses by address and name. Behind a proxy all users have the same address, so a limit by address alone
     /// would let one attacker lock out everybody.
     attempts: DefaultKeyedRateLimiter<(Option<IpAddr>, String)>,
-    /// Path and content of the file.
-    source: Option<(PathBuf, String)>,
+    /// Path of the file.
+    source: Option<PathBuf>,
 }
 
 /// Error of a login after too many different passwords for the same name from the same address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct TooManyAttempts;
 
-/// Reason why a file of users cannot be used.
-#[derive(Debug, thiserror::Error)]
-#[error("{0}")]
-pub struct InvalidUsers(String);
-
 /// Maximum number of stored login results.
 const LOGINS_MAX: usize = 1_000;
-
-/// Maximum length of a user name.
-const NAME_BYTES_MAX: usize = 64;
 
 /// Maximum number of passwords that are hashed at the same time.
 const HASHING_MAX: usize = 1;
@@ -71,17 +46,6 @@ const HASHING_MAX: usize = 1;
 /// Rate and burst of new passwords that an address may try for a name.
 const ATTEMPTS_PER_SECOND: NonZeroU32 = NonZeroU32::new(1).unwrap();
 const ATTEMPTS_BURST: NonZeroU32 = NonZeroU32::new(20).unwrap();
-
-impl Role {
-    /// Returns the role as the file and the database write it.
-    #[must_use]
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Look => "look",
-            Self::Act => "act",
-        }
-    }
-}
 
 impl Users {
     /// Returns an empty list of users.
@@ -97,7 +61,7 @@ impl Users {
         }
     }
 
-    /// Reads a TOML file that has a table with `role` and `password` for each user.
+    /// Reads a TOML file that has a table with role and password for each user.
     ///
     /// # Errors
     /// [`InvalidUsers`] with the file's name.
@@ -105,13 +69,13 @@ impl Users {
         let bad = |reason: String| InvalidUsers(format!("{}: {reason}", file.display()));
         let text = text::read(file).map_err(|error| bad(error.to_string()))?;
         let users = Self::parse(&text).map_err(|InvalidUsers(reason)| bad(reason))?;
-        Ok(Self { source: Some((file.to_owned(), text)), ..users })
+        Ok(Self { source: Some(file.to_owned()), ..users })
     }
 
-    /// Reads the file again if it has changed.
+    /// Reads the file again, and returns its users if they or their passwords have changed.
     pub(crate) fn reload_if_changed(&self) -> Option<Self> {
-        let (file, text) = self.source.as_ref().filter(|(file, _)| file.is_file())?;
-        Self::read(file).ok().filter(|read| read.source.as_ref().is_some_and(|(_, now)| now != text))
+        let file = self.source.as_ref().filter(|file| file.is_file())?;
+        Self::read(file).ok().filter(|read| read.by_name != self.by_name)
     }
 
     /// Parses the content of a file.
@@ -119,34 +83,7 @@ impl Users {
     /// # Errors
     /// [`InvalidUsers`] with the line, if the TOML parser reports one.
     pub fn parse(text: &str) -> Result<Self, InvalidUsers> {
-        // The error's `Display` would quote the line, which may contain a password.
-        let by_name: BTreeMap<String, User> = toml::from_str(text).map_err(|error| {
-            let line = error.span().map(|span| text[..span.start].lines().count().max(1));
-            let place = line.map_or(String::new(), |line| format!("line {line}: "));
-            InvalidUsers(format!("{place}{}", error.message()))
-        })?;
-        if by_name.is_empty() {
-            return Err(InvalidUsers("the file lists no users; docs/console.md has an example".to_owned()));
-        }
-        for (name, user) in &by_name {
-            let is_valid = !name.is_empty()
-                && name.len() <= NAME_BYTES_MAX
-                && !name.contains(':')
-                && !name.chars().any(char::is_control);
-            if !is_valid {
-                return Err(InvalidUsers(format!(
-                    "a user name must have 1 to {NAME_BYTES_MAX} bytes, without colons and control characters: {name:?}"
-                )));
-            }
-            if let Some(password) = &user.password
-                && PasswordHash::new(password).is_err()
-            {
-                return Err(InvalidUsers(format!(
-                    "the password of {name} is not a hash: create one with `overdue console-password`"
-                )));
-            }
-        }
-        Ok(Self { by_name, ..Self::none() })
+        Ok(Self { by_name: users_file::parse(text)?, ..Self::none() })
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -173,18 +110,7 @@ impl Users {
         self.attempts.retain_recent();
         let limited_name = name.chars().take(NAME_BYTES_MAX).collect();
         self.attempts.check_key(&(from, limited_name)).map_err(|_| TooManyAttempts)?;
-        let user = self.by_name.get(name);
-        // An unknown name takes as long as a known one, so that the time does not reveal which names exist.
-        let hash = user.and_then(|user| user.password.clone()).unwrap_or_else(|| DECOY_HASH.to_owned());
-        let has_password = user.is_some_and(|user| user.password.is_some());
-        let password = password.to_owned();
-        let _permit = Arc::clone(&self.hashing).acquire_owned().await;
-        let verify = move || {
-            PasswordHash::new(&hash)
-                .is_ok_and(|hash| Argon2::default().verify_password(password.as_bytes(), &hash).is_ok())
-        };
-        let is_right = tokio::task::spawn_blocking(verify).await.unwrap_or(false);
-        let user = (is_right && has_password).then(|| name.to_owned());
+        let user = self.is_password_of(name, password).await.then(|| name.to_owned());
         let role = user.as_deref().map(|name| self.role_of(name));
         let mut logins = self.logins.lock().unwrap_or_else(PoisonError::into_inner);
         if logins.len() >= LOGINS_MAX {
@@ -192,6 +118,27 @@ impl Users {
         }
         logins.insert(credentials, user);
         Ok(role)
+    }
+
+    async fn is_password_of(&self, name: &str, password: &str) -> bool {
+        match self.by_name.get(name).and_then(|user| user.password.as_ref()) {
+            Some(Password::Argon2(hash)) => self.verify(hash, password).await,
+            other => {
+                // Every name takes equally long, so that the time does not reveal which names exist.
+                self.verify(DECOY_HASH, password).await;
+                other == Some(&Password::digest_of(password))
+            }
+        }
+    }
+
+    async fn verify(&self, hash: &str, password: &str) -> bool {
+        let (hash, password) = (hash.to_owned(), password.to_owned());
+        let _permit = Arc::clone(&self.hashing).acquire_owned().await;
+        let verify = move || {
+            PasswordHash::new(&hash)
+                .is_ok_and(|hash| Argon2::default().verify_password(password.as_bytes(), &hash).is_ok())
+        };
+        tokio::task::spawn_blocking(verify).await.unwrap_or(false)
     }
 
     fn fingerprint(&self, name: &str, password: &str) -> [u8; 32] {
@@ -265,15 +212,23 @@ mod tests {
         assert_eq!(bob("correct horse").await, Ok(Some(Role::Look)));
     }
 
-    #[test]
-    fn errors_of_the_file_contain_no_passwords() {
-        let bad = |text: &str| Users::parse(text).err().unwrap().to_string();
-        assert!(bad("").contains("lists no users"));
-        assert!(bad("[alice]\nrole = \"act\"\npassword = \"hunter2\"").contains("not a hash"));
-        assert!(bad("[alice]\nrole = \"root\"").contains("line 2"));
-        assert!(bad("[\"a:b\"]\nrole = \"look\"").contains("colon"));
-        let leak = bad("[alice]\nrole = \"act\"\npassword = hunter2");
-        assert!(leak.contains("line 3") && !leak.contains("hunter2"), "{leak}");
+    #[tokio::test]
+    async fn a_password_in_a_file_of_its_own_is_accepted_and_can_be_changed() {
+        let folder = std::env::temp_dir().join(format!("overdue-password-file-{}", std::process::id()));
+        let (list, secret) = (folder.join("users.toml"), folder.join("secret"));
+        std::fs::create_dir_all(&folder).unwrap();
+        std::fs::write(&list, format!("[alice]\nrole = \"act\"\npassword_file = '{}'", secret.display())).unwrap();
+        std::fs::write(&secret, "\u{feff}correct horse\r\n").unwrap();
+        let users = Users::read(&list).unwrap();
+        assert_eq!(users.log_in("alice", "correct horse", None).await, Ok(Some(Role::Act)));
+        assert_eq!(users.log_in("alice", "battery staple", None).await, Ok(None));
+        assert_eq!(users.log_in("bob", "correct horse", None).await, Ok(None));
+        assert!(users.reload_if_changed().is_none());
+        std::fs::write(&secret, "battery staple").unwrap();
+        let users = users.reload_if_changed().unwrap();
+        assert_eq!(users.log_in("alice", "battery staple", None).await, Ok(Some(Role::Act)));
+        assert_eq!(users.log_in("alice", "correct horse", None).await, Ok(None));
+        std::fs::remove_dir_all(&folder).unwrap();
     }
 
     #[test]

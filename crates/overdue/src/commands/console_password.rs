@@ -1,10 +1,9 @@
 use std::io::{BufRead, BufReader, IsTerminal, Write, stderr, stdin};
 
+use console::PASSWORD_CHARACTERS_MIN;
+
 use crate::failure::Failure;
 use crate::output::print;
-
-/// Minimum length of a password, in characters.
-const CHARACTERS_MIN: usize = 8;
 
 /// Reads a password from standard input and prints its hash for the file of users.
 pub(crate) fn run() -> Result<(), Failure> {
@@ -15,8 +14,8 @@ pub(crate) fn run() -> Result<(), Failure> {
     let read = text::decoded(stdin().lock()).and_then(|text| BufReader::new(text).read_line(&mut password));
     read.map_err(|error| anyhow::anyhow!("cannot read the password: {error}"))?;
     let password = text::without_line_end(&password);
-    if password.chars().count() < CHARACTERS_MIN {
-        return Err(Failure::settings(format!("the password must have at least {CHARACTERS_MIN} characters")));
+    if password.chars().count() < PASSWORD_CHARACTERS_MIN {
+        return Err(Failure::settings(format!("the password must have at least {PASSWORD_CHARACTERS_MIN} characters")));
     }
     let hash = console::hash_password(password);
     print(hash.map_err(|error| anyhow::anyhow!("cannot hash the password: {error}"))?);
