@@ -1,9 +1,13 @@
 # Runs RabbitMQ, PostgreSQL and Overdue, with separate containers for each role:
 #
-#     deploy/docker/secrets                                  # once: creates random passwords in deploy/docker/secrets.d
-#     docker compose --file deploy/docker/compose.yaml up --build --detach
+#     cd deploy/docker && ./secrets          # creates the missing passwords in secrets.d
+#     docker compose up --build --detach
 #
-# Attach your order service to the network of this file. It reaches PostgreSQL at `postgres` and RabbitMQ at `rabbitmq`.
+# API:      http://127.0.0.1:8080, with the bearer token in secrets.d/api-token
+# Console:  http://127.0.0.1:8081/console, as `admin` with the password in secrets.d/console-password
+#
+# Attach your order service to the network `overdue_default`. It reaches PostgreSQL and RabbitMQ by the URLs in secrets.d.
+# docs/deploy.md has the commands that create an order and show its close.
 name: overdue
 
 x-overdue: &overdue
@@ -41,7 +45,7 @@ services:
     healthcheck: { test: [CMD, pg_isready, --host, 127.0.0.1, --username, overdue], interval: 2s, retries: 30 }
 
   rabbitmq:
-    # RabbitMQ supports upgrades to 4.3 only from 4.2. docs/deploy.md says how to take an older volume there.
+    # RabbitMQ supports upgrades to 4.3 only from 4.2. docs/deploy.md describes how to upgrade an older volume.
     image: rabbitmq:${RABBITMQ_VERSION:-4.3}-management
     # RabbitMQ names its data directory after the host, so the name must not change.
     hostname: rabbitmq
@@ -93,12 +97,23 @@ services:
     secrets: [database-url, amqp-url, management-url, api-token]
     ports: ["127.0.0.1:8080:8080"]
 
+  console:
+    <<: *role
+    command: [run, --only, console]
+    environment:
+      <<: *environment
+      OVERDUE_CONSOLE_USERS_FILE: /run/secrets/console-users.toml
+    secrets: [database-url, amqp-url, management-url, console-users.toml, console-password]
+    ports: ["127.0.0.1:8081:8080"]
+
 secrets:
   postgres-password: { file: ./secrets.d/postgres-password }
   database-url: { file: ./secrets.d/database-url }
   amqp-url: { file: ./secrets.d/amqp-url }
   management-url: { file: ./secrets.d/management-url }
   api-token: { file: ./secrets.d/api-token }
+  console-users.toml: { file: ./secrets.d/console-users.toml }
+  console-password: { file: ./secrets.d/console-password }
 
 volumes:
   postgres:
