@@ -1,4 +1,4 @@
-# Image of Overdue. It contains only the program, the C library and the certificates of the usual authorities.
+# Image of Overdue. It contains only the program, its manual, the C library and the certificates of the usual authorities.
 #
 #     docker build --file deploy/docker/Dockerfile --tag overdue .
 #

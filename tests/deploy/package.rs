@@ -92,6 +92,8 @@ pub(crate) async fn debian() -> String {
         "usr/share/bash-completion/completions/overdue",
         "usr/share/doc/overdue/copyright",
         "usr/share/doc/overdue/database-roles.sql",
+        "usr/share/doc/overdue/docs/own-tables.md",
+        "usr/share/doc/overdue/rabbitmq/README.md",
     ] {
         assert!(folder.join(file).is_file(), "{file}");
     }
@@ -115,6 +117,7 @@ pub(crate) async fn archive() -> String {
     let folder = folder("archive");
     succeeds(tool("tar").arg("-xzf").arg(the_one(".tar.gz")).arg("-C").arg(&folder)).await;
     says_its_version(&folder.join("overdue")).await;
+    assert!(folder.join("doc/docs/own-tables.md").is_file(), "the manual");
     let licences = std::fs::read_to_string(folder.join("THIRD-PARTY-LICENSES")).expect("licences");
     let bill: Value =
         serde_json::from_slice(&std::fs::read(packaged("overdue.cdx.json")).expect("the bill")).expect("JSON");

@@ -9,9 +9,14 @@ use crate::failure::{EXIT_CODES, Failure};
 use crate::settings::{AuthoritySettings, LogSettings};
 use crate::{demo, doctor, run};
 
+/// Location of the pages that messages name.
+const MANUAL: &str = "Manual:
+  Files such as docs/runbook.md are in the repository, in /usr/share/doc/overdue of the Debian
+  package and of the image, and in doc/ of the archive.";
+
 /// Closes unpaid orders when their payment deadline passes, and fires timers.
 #[derive(Debug, Parser)]
-#[command(name = "overdue", version, after_help = EXIT_CODES, styles = Styles::styled().header(AnsiColor::Green.on_default()).usage(AnsiColor::Green.on_default()))]
+#[command(name = "overdue", version, after_help = format!("{EXIT_CODES}\n\n{MANUAL}"), styles = Styles::styled().header(AnsiColor::Green.on_default()).usage(AnsiColor::Green.on_default()))]
 pub(crate) struct Cli {
     #[command(flatten)]
     pub(crate) log: LogSettings,
@@ -50,13 +55,13 @@ pub(crate) enum Command {
     /// List, requeue or drop parked messages: those that Overdue could not process or deliver
     #[command(subcommand)]
     Parked(parked::Args),
-    /// List refunds, and retry or resolve those that need a person
+    /// List refunds, and retry or resolve those that need an operator
     #[command(subcommand)]
     Refunds(refunds::Args),
     /// List, change or verify the payment gateways that all processes share
     #[command(subcommand)]
     Gateway(gateway::Args),
-    /// Write and test the file by which orders close in the shop's own MySQL or MariaDB
+    /// Create and test the shop file, which describes how to close orders in the shop's own MySQL or MariaDB
     #[command(subcommand)]
     Shop(Box<shop::Args>),
     /// Verify the shop's service that stores orders, or reset the registered location of orders
