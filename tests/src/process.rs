@@ -1,6 +1,7 @@
 use std::fs::File;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use tokio::process::{Child, Command};
@@ -22,9 +23,26 @@ pub const NO_GATEWAYS: [(&str, &str); 2] =
 /// `target/<profile>`.
 #[must_use]
 pub fn binary() -> PathBuf {
-    let ours = std::env::current_exe().expect("the path of the tests");
-    let found = ours.ancestors().skip(1).take(2).map(|directory| directory.join("overdue")).find(|path| path.is_file());
-    found.unwrap_or_else(|| panic!("overdue is missing beside {}: `make test` builds it", ours.display()))
+    static FOUND: LazyLock<PathBuf> = LazyLock::new(|| {
+        let ours = std::env::current_exe().expect("the path of the tests");
+        let beside = |path: &Path| {
+            path.ancestors().skip(1).take(2).map(|directory| directory.join("overdue")).find(|path| path.is_file())
+        };
+        let found = beside(&ours).or_else(|| beside(&in_target_directory(&ours)?));
+        found.unwrap_or_else(|| panic!("overdue is missing beside {}: `make test` builds it", ours.display()))
+    });
+    FOUND.clone()
+}
+
+/// Maps a path in Cargo's build directory to its target directory. With `build.build-dir`, tests are in the first, and
+/// programs in the second.
+fn in_target_directory(path: &Path) -> Option<PathBuf> {
+    let mut cargo = std::process::Command::new(env!("CARGO"));
+    let output =
+        cargo.args(["metadata", "--format-version=1", "--no-deps"]).current_dir(repository("")).output().ok()?;
+    let metadata: serde_json::Value = serde_json::from_slice(&output.stdout).ok()?;
+    let relative = path.strip_prefix(metadata["build_directory"].as_str()?).ok()?;
+    Some(Path::new(metadata["target_directory"].as_str()?).join(relative))
 }
 
 impl Process {
