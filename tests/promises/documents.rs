@@ -6,8 +6,8 @@ use std::path::Path;
 use order::{EventKind, ParkReason, TimeoutKind};
 use regex::Regex;
 use serde_json::Value;
-use tests::manual::{anchors, section};
-use tests::{World, read, repository};
+use tests::manual::{anchors, code_blocks, section};
+use tests::{World, read, repository, script};
 
 /// The first group of every match.
 fn all(pattern: &str, text: &str) -> BTreeSet<String> {
@@ -28,9 +28,11 @@ fn the_runbook_has_every_reason_for_parking_with_its_advice() {
         .take_while(|line| line.starts_with('|'))
         .map(|line| line.trim_matches('|').split(" | ").map(str::trim).collect())
         .collect();
-    let written: Vec<(&str, &str)> = rows.iter().map(|row| (row[0].trim_matches('`'), row[2])).collect();
-    let expected: Vec<(&str, &str)> =
-        ParkReason::ALL.into_iter().map(|reason| (reason.code(), reason.advice())).collect();
+    // Reasons with the same advice share a row.
+    let reasons_of = |row: &Vec<&str>| all("`([a-z0-9_]+)`", row[0]);
+    let written: BTreeSet<(String, &str)> =
+        rows.iter().flat_map(|row| reasons_of(row).into_iter().map(|reason| (reason, row[2]))).collect();
+    let expected = BTreeSet::from(ParkReason::ALL.map(|reason| (reason.code().to_owned(), reason.advice())));
     assert_eq!(written, expected);
 }
 
@@ -69,15 +71,17 @@ async fn kinds_are_the_same_in_code_and_table() {
 
 /// At most thirty, so that an operator can read them all; settings of one gateway or of the shop's service, and forms that read from a file are not counted.
 #[tokio::test]
-async fn every_setting_is_in_the_operations_page_with_its_default() {
+async fn every_setting_is_in_the_manual_with_its_default() {
     let world = World::bare(&[]).await;
     let mut help = String::new();
     for command in ["run", "doctor", "demo", "audit"] {
         help += &String::from_utf8(world.overdue(&[command, "--help"]).await.stdout).unwrap();
     }
     let known = all(r"\[env: (OVERDUE_[A-Z0-9_]+)", &help);
-    let page = read("docs/operations.md");
-    assert_eq!(all(r"`(OVERDUE_[A-Z0-9_]+)`", &page), known);
+    let page = read("docs/operations.md") + &read("docs/payments.md");
+    let mut written = all(r"`(OVERDUE_[A-Z0-9_]+)`", &page);
+    written.retain(|name| !name.starts_with("OVERDUE_PREVIOUS_"));
+    assert_eq!(written, known);
     let read_from_file = |name: &str| name.strip_suffix("_FILE").is_some_and(|value| known.contains(value));
     let of_a_gateway =
         |name: &str| ["WECHAT_", "ALIPAY_", "HTTP_GATEWAY_", "_SHOP_"].iter().any(|gateway| name.contains(gateway));
@@ -170,34 +174,61 @@ fn every_invariant_names_tests_that_exist() {
     }
 }
 
-/// Source files, pages and headings that the documents name, and pages that the program names.
 #[test]
-fn what_the_documents_name_exists() {
-    let architecture = read("ARCHITECTURE.md");
-    let sources = all(r"`([a-z_-]+/src/[a-z_/]+(?:\.(?:rs|sql))?)`", &architecture);
+fn the_source_files_that_the_architecture_names_exist() {
+    let sources = all(r"`([a-z_-]+/src/[a-z_/]+(?:\.(?:rs|sql))?)`", &read("ARCHITECTURE.md"));
     assert!(sources.len() > 10, "{sources:?}");
     for path in sources {
         assert!(repository("crates").join(&path).exists(), "ARCHITECTURE.md names {path}");
     }
+}
+
+/// The manual of package and image is a part of the repository, so links that work there also work here.
+#[tokio::test]
+async fn the_shipped_manual_has_every_file_that_a_page_or_the_program_names() {
+    let manual = std::env::temp_dir().join(format!("overdue-manual-{}", std::process::id()));
+    script("manual", &[manual.to_str().unwrap()]).await;
     let link = Regex::new(r"\]\(([^)#:]*)(?:#([^)]*))?\)").unwrap();
     for page in pages() {
-        let text = read(&page);
+        let text = std::fs::read_to_string(manual.join(&page)).unwrap();
         for found in link.captures_iter(&text) {
             let path = match &found[1] {
-                "" => repository(&page),
-                link => repository(&page).parent().unwrap().join(link),
+                "" => manual.join(&page),
+                link => manual.join(&page).parent().unwrap().join(link),
             };
             assert!(path.exists(), "{page} links to {}", &found[1]);
-            let Some(anchor) = found.get(2) else { continue };
-            let target = std::fs::read_to_string(path).unwrap();
-            assert!(anchors(&target).iter().any(|known| known == anchor.as_str()), "{page} links to {}", &found[0]);
+            assert!(found.get(2).is_none_or(|anchor| has_heading(&path, anchor.as_str())), "{page}: {}", &found[0]);
         }
     }
     for folder in ["crates", "deploy", "examples", "scripts"] {
-        for name in names_of_pages(&repository(folder)) {
-            assert!(repository(&name).exists(), "a file in {folder} names {name}");
+        for name in names_of_files(&repository(folder)) {
+            let (file, anchor) = name.split_once('#').unwrap_or((&name, ""));
+            let path = manual.join(file);
+            assert!(path.exists() && (anchor.is_empty() || has_heading(&path, anchor)), "{folder} names {name}");
         }
     }
+    std::fs::remove_dir_all(manual).unwrap();
+}
+
+fn has_heading(page: &Path, anchor: &str) -> bool {
+    anchors(&std::fs::read_to_string(page).unwrap()).iter().any(|known| known == anchor)
+}
+
+#[test]
+fn no_page_or_target_assumes_where_cargo_builds() {
+    for file in pages().into_iter().chain(["Makefile".to_owned(), "scripts/bench".to_owned()]) {
+        assert_eq!(all("(target/(?:debug|release))", &read(&file)), BTreeSet::new(), "{file}: use `make -s program`");
+    }
+}
+
+#[test]
+fn both_readmes_have_the_same_commands_links_and_figures() {
+    let [english, chinese] = ["README.md", "README.zh-CN.md"].map(|page| {
+        let text = read(page);
+        let commands = Regex::new(" +#.*").unwrap().replace_all(&code_blocks(&text, "").concat(), "").into_owned();
+        (commands, all(r"\]\(([^R)][^)]*)\)", &text), all(r"(\d+(?:[.,]\d+)+)", &text))
+    });
+    assert_eq!(english, chinese);
 }
 
 fn pages() -> Vec<String> {
@@ -217,15 +248,18 @@ fn pages() -> Vec<String> {
     others.into_iter().map(str::to_owned).chain(docs).collect()
 }
 
-/// Returns the pages of `docs` that text files in this folder name.
-fn names_of_pages(folder: &Path) -> BTreeSet<String> {
+/// Returns the files of `docs` and `rabbitmq` that text files in this folder name, with their headings.
+fn names_of_files(folder: &Path) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
     for entry in std::fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
         if path.is_dir() {
-            names.extend(names_of_pages(&path));
+            names.extend(names_of_files(&path));
         } else if let Ok(text) = std::fs::read_to_string(&path) {
-            names.extend(all(r"\b(docs/[a-z-]+\.md)\b", &text));
+            names.extend(all(
+                r"[ `\x22(]((?:docs|rabbitmq)/[A-Za-z.-]+\.(?:md|sql|json|conf|config)\b(?:#[a-z-]+)?)",
+                &text,
+            ));
         }
     }
     names

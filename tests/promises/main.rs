@@ -25,6 +25,7 @@ mod elsewhere_payments;
 mod event_queues;
 mod events;
 mod extra;
+mod first_steps;
 mod foreign;
 mod foreign_ids;
 mod foreign_sessions;

@@ -2,6 +2,7 @@
 
 use order::OrderId;
 use sqlx::AssertSqlSafe;
+use sqlx::postgres::PgDatabaseError;
 use tests::manual::{code_blocks, section, statements};
 use tests::{World, eventually};
 
@@ -143,14 +144,10 @@ async fn what_a_view_shows_twice_is_left_alone_and_named() {
     assert_eq!(shelf().await, (before.0 + 1, before.1 - 1));
     // The statement that settles has a guard of its own, for a row that comes between.
     let settle = "select overdue_refuse_copy('inventory', 'tea')";
-    assert!(
-        sqlx::query(settle)
-            .execute(&world.pool)
-            .await
-            .unwrap_err()
-            .to_string()
-            .contains("inventory has more than one row for tea")
-    );
+    let refusal = sqlx::query(settle).execute(&world.pool).await.unwrap_err();
+    let refusal: &PgDatabaseError = refusal.as_database_error().unwrap().downcast_ref();
+    assert!(refusal.message().contains("inventory has more than one row for tea"), "{refusal}");
+    assert!(refusal.hint().unwrap().contains("docs/own-tables.md"), "{refusal:?}");
     world.execute("insert into shop.stock values ('tea', 5, 0, 2)").await;
     let other = order(&world, "842319", -60).await;
     foreign.due_now(b"842319").await;
@@ -302,6 +299,7 @@ async fn a_shop_creates_and_pays_orders_by_the_sql_and_with_the_rights_of_the_ma
     assert_eq!(world.number("select count(*) from outbox").await, 1);
     as_shop(&world, &rights, &pay).await;
     assert_eq!((world.status(&id).await.as_str(), world.shelf("tea").await), ("paid", (8, 0)));
+    assert_eq!(world.number("select count(*) from outbox where event is not null").await, 0, "the shop announces it");
     world.audit().await;
     world.close().await;
 }
@@ -313,7 +311,7 @@ async fn the_sql_of_the_manual_pays_no_order_that_has_just_closed_and_takes_no_s
     world.stock("tea", 10).await;
     let blocks = code_blocks(&section("docs/contract.md", "Create a timeout in your transaction"), "sql");
     let [create, pay, _] = <[String; 3]>::try_from(blocks).expect("an order, its payment and the rights");
-    let announce = code_blocks(&section("docs/contract.md", "Events"), "sql").remove(0);
+    let announce = code_blocks(&section("docs/contract.md", "Who publishes"), "sql").remove(0);
     let late = OrderId::new("842317").unwrap();
     world.execute(&create).await;
     world.execute(&create.replace("842317", "842318")).await;

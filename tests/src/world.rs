@@ -1,3 +1,4 @@
+use std::ffi::OsStr;
 use std::process::Output;
 use std::str::FromStr;
 use std::sync::Arc;
@@ -275,7 +276,13 @@ impl World {
     /// The program, set up for this world.
     #[must_use]
     pub fn command(&self, arguments: &[&str]) -> Command {
-        let mut command = Command::new(binary());
+        self.other_command(binary(), arguments)
+    }
+
+    /// Any program, with the settings of this world.
+    #[must_use]
+    pub fn other_command(&self, program: impl AsRef<OsStr>, arguments: &[&str]) -> Command {
+        let mut command = Command::new(program);
         for (name, _) in std::env::vars().filter(|(name, _)| name.starts_with("OVERDUE_")) {
             command.env_remove(name);
         }

@@ -14,6 +14,7 @@ mod elsewhere;
 mod elsewhere_payments;
 mod event_queues;
 mod events;
+mod first_steps;
 mod foreign;
 mod foreign_ids;
 mod holding;

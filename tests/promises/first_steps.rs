@@ -1,0 +1,85 @@
+//! Recipes and answers that the manual gives to newcomers, run as they are printed.
+
+use std::path::PathBuf;
+
+use order::OrderId;
+use tests::manual::{code_blocks, section};
+use tests::{World, binary, read, repository};
+use tokio::process::Command;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_recipe_for_ci_closes_an_order() {
+    let world = World::bare(&[]).await;
+    world.execute("drop schema public cascade; create schema public").await;
+    // Other tests use 127.0.0.1, and other checkouts another process ID.
+    let [.., high, low] = std::process::id().to_be_bytes();
+    let recipe = code_blocks(&read("docs/testing.md"), "sh").remove(0);
+    let recipe = recipe.replace("127.0.0.1", &format!("127.{high}.{low}.54"));
+    let path = format!("{}:{}", binary().parent().unwrap().display(), tests::env("PATH"));
+    let output = world.other_command("bash", &["-c", &recipe]).env("PATH", path).output().await.unwrap();
+    assert!(output.status.success(), "{output:?}");
+    assert_eq!(world.status(&OrderId::new("T-1").unwrap()).await, "closed");
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn orders_without_items_close_in_the_table_and_behind_a_view() {
+    let view = "create table tickets (like orders including all);
+                drop table orders cascade; create view orders as select * from tickets";
+    let create = code_blocks(&section("docs/contract.md", "Create a timeout in your transaction"), "sql").remove(0);
+    let lines = create.lines().filter(|line| !line.contains("order_items") && !line.contains("inventory"));
+    let create = lines.collect::<String>().replace("30 minutes", "1 second");
+    for setup in ["", view] {
+        let world = World::new().await;
+        world.execute(setup).await;
+        let process = world.start(&["run"]);
+        process.says("running").await;
+        world.execute(&create).await;
+        world.becomes(&OrderId::new("842317").unwrap(), "closed").await;
+        process.stop().await;
+        world.audit().await;
+        world.close().await;
+    }
+}
+
+#[tokio::test]
+async fn the_outbox_refuses_only_what_the_contract_names() {
+    let world = World::bare(&[]).await;
+    for (values, is_accepted) in [
+        ("null, now(), null, null, null", false),
+        ("'1', null, null, null, null", false),
+        ("'1', now(), 'order.lost', 'id', '{}'", false),
+        ("'1', now(), 'order.paid', null, null", false),
+        ("' no ID ', 'infinity', null, null, null", true),
+    ] {
+        let insert = format!("insert into outbox (order_id, due_at, event, event_id, data) values ({values})");
+        let inserted = sqlx::raw_sql(sqlx::AssertSqlSafe(insert)).execute(&world.pool).await;
+        assert_eq!(inserted.is_ok(), is_accepted, "{values}: {inserted:?}");
+    }
+    world.close().await;
+}
+
+/// A small package stands in for the program, which would take minutes for each setting.
+#[tokio::test]
+async fn the_program_is_found_wherever_cargo_puts_it() {
+    let package = std::env::temp_dir().join(format!("overdue-build-{}", std::process::id()));
+    let write = |name: &str, text: &str| {
+        std::fs::create_dir_all(package.join(name).parent().unwrap()).unwrap();
+        std::fs::write(package.join(name), text).unwrap();
+    };
+    write("Cargo.toml", "[package]\nname = 'overdue'\nedition = '2024'\n[workspace]");
+    write("src/main.rs", "fn main() {}");
+    for (variable, settings, expected) in [
+        (Some("from variable"), "", "from variable"),
+        (None, "target-dir = '构建'", "构建"),
+        (None, "target-dir = 'cross'\ntarget = 'host-tuple'", "cross"),
+    ] {
+        write(".cargo/config.toml", &format!("[build]\n{settings}"));
+        let mut build = Command::new(repository("scripts/build"));
+        build.current_dir(&package).env_remove("CARGO_TARGET_DIR").env_remove("CARGO_BUILD_TARGET_DIR");
+        let output = build.envs(variable.map(|folder| ("CARGO_TARGET_DIR", folder))).output().await.unwrap();
+        let folder = PathBuf::from(String::from_utf8_lossy(&output.stdout).trim_end());
+        assert!(folder.iter().any(|part| part == expected) && folder.join("overdue").is_file(), "{output:?}");
+    }
+    std::fs::remove_dir_all(&package).unwrap();
+}
