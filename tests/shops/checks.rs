@@ -136,6 +136,10 @@ async fn mistakes_in_the_database_are_named_with_their_cure() {
     bench.shop.execute("update oms_order_item set product_sku_id = null where order_id = 104").await;
     bench.finds(None, &["`:sku` is null"]).await;
     bench.shop.execute("update oms_order_item set product_sku_id = 201 where order_id = 104").await;
+    // The changes of this order are not printed, because it is not due.
+    bench.shop.execute("update oms_order_item set product_sku_id = null where order_id = 102").await;
+    bench.finds(None, &["order 102 cannot be closed", "`:sku` is null"]).await;
+    bench.shop.execute("update oms_order_item set product_sku_id = 201 where order_id = 102").await;
 
     bench.shop.execute("alter table pms_sku_stock engine = MyISAM").await;
     bench

@@ -19,6 +19,7 @@ use sqlx::mysql::MySqlConnection;
 
 pub use self::changed_rows::{RowChange, RowChangeKind};
 use self::examination::Check;
+use self::orders::ChosenOrders;
 pub use self::report::{Finding, Report, Trial};
 use crate::connection::{Connections, Server, ShopError, ShopUrl};
 use crate::file::{Change, ShopFile};
@@ -67,16 +68,24 @@ impl Check<'_> {
         }
         let columns = Columns::read(connection, self.file).await?;
         self.examine_newest(connection, &columns).await?;
-        let chosen = self.choose_orders(connection, &columns, ids).await?;
-        if let Some((id, _)) = chosen.first() {
+        let ChosenOrders { shown, others } = self.choose_orders(connection, &columns, ids).await?;
+        if let Some((id, _)) = shown.first() {
             self.examine_queries(connection, &columns, id).await?;
         }
-        for (id, order) in chosen {
+        for (id, order) in shown {
             self.try_close(connection, &columns, &id, &order).await?;
         }
         if !self.report.trials.is_empty() {
             self.note_steps_without_rows();
         }
+        let trials_shown = self.report.trials.len();
+        for (id, order) in others {
+            if self.report.has_faults() {
+                break;
+            }
+            self.try_close(connection, &columns, &id, &order).await?;
+        }
+        self.report.trials.truncate(trials_shown);
         Ok(())
     }
 

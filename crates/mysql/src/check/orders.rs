@@ -10,7 +10,10 @@ use crate::statement::Query;
 use crate::value::Row;
 
 /// Maximum number of orders that are closed on trial, unless their IDs are given.
-const TRIALS_MAX: usize = 3;
+const TRIALS_MAX: usize = 20;
+
+/// Maximum number of these whose changes are reported.
+const SHOWN_MAX: usize = 3;
 
 /// Number of findings above which no further order is reported because it cannot be closed.
 const FINDINGS_MAX: usize = 10;
@@ -18,14 +21,22 @@ const FINDINGS_MAX: usize = 10;
 /// Number of waiting orders among which due ones are sought.
 const WAITING_MAX: usize = 500;
 
+/// Orders that are closed on trial.
+pub(super) struct ChosenOrders {
+    /// Orders whose changes are reported: the given ones, or due ones, or others that wait.
+    pub(super) shown: Vec<(OrderId, ShopOrder)>,
+    /// Orders of which only a fault is reported. They may differ from those that are shown, such as by a coupon.
+    pub(super) others: Vec<(OrderId, ShopOrder)>,
+}
+
 impl Check<'_> {
-    /// Chooses the orders that are closed on trial: the given ones, or due ones, or others that wait.
+    /// Chooses the orders that are closed on trial.
     pub(super) async fn choose_orders(
         &mut self,
         connection: &mut MySqlConnection,
         columns: &Columns,
         ids: &[OrderId],
-    ) -> Result<Vec<(OrderId, ShopOrder)>, ShopError> {
+    ) -> Result<ChosenOrders, ShopError> {
         let candidates = if ids.is_empty() { self.waiting_ids(connection).await? } else { ids.to_vec() };
         let snapshot = read(connection, self.file, columns, &candidates).await?;
         let mut found = snapshot.orders();
@@ -46,14 +57,15 @@ impl Check<'_> {
             let advice = "place an order in the shop without paying it, and run the check again";
             self.fault(Some(self.file.orders.waiting.line), problem, advice);
         }
+        let mut others = Vec::new();
         if ids.is_empty() {
-            if chosen.iter().any(|(_, order)| order.deadline.is_past(snapshot.now)) {
-                chosen.retain(|(_, order)| order.deadline.is_past(snapshot.now));
-            }
-            chosen.sort_by_key(|(_, order)| order.created_at);
+            let is_due = |order: &ShopOrder| order.deadline.is_past(snapshot.now);
+            chosen.sort_by_key(|(_, order)| (!is_due(order), order.created_at));
             chosen.truncate(TRIALS_MAX);
+            let due = chosen.partition_point(|(_, order)| is_due(order));
+            others = chosen.split_off(SHOWN_MAX.min(if due > 0 { due } else { chosen.len() }));
         }
-        Ok(chosen)
+        Ok(ChosenOrders { shown: chosen, others })
     }
 
     async fn waiting_ids(&mut self, connection: &mut MySqlConnection) -> Result<Vec<OrderId>, ShopError> {
