@@ -134,9 +134,11 @@ async fn largest_scan(client: &Client, query: &str) -> Result<Option<Scan>, Book
     Ok(largest)
 }
 
-/// Returns the plan of a query from `explain`. The simple protocol returns all values as texts.
+/// Returns the plan of a query from `explain`. The simple protocol runs both statements in one transaction, and
+/// returns all values as texts.
 async fn plan(client: &Client, query: &str) -> Result<Value, BookError> {
-    let explain = format!("explain (format json, verbose) {query}");
+    // In a table of a few rows, reading all of a covering index is cheaper than using the right one.
+    let explain = format!("set local enable_indexonlyscan = off; explain (format json, verbose) {query}");
     let messages = client.within(is_connection_error, async |client| client.simple_query(&explain).await).await?;
     let text: String = messages
         .iter()

@@ -1,14 +1,25 @@
-//! Findings about rows of views over a shop's own tables: duplicate keys, and statuses that are misspelled or all
-//! unknown.
+//! Findings about views over a shop's own tables: columns that cannot be updated, duplicate keys, and statuses that are
+//! misspelled or all unknown.
 
 use database::{Client, ClientWrapper};
 use order::OrderStatus;
+use tokio_postgres::error::SqlState;
 
 use crate::sql::{is_connection_error, query_value};
 use crate::{BookError, Flaw};
 
 /// Begins the transaction of a check. The time limit is short, because there may be no index for the query.
 const BEGIN: &str = "begin read only; set local statement_timeout = '2s'";
+
+/// Columns that closing or paying an order updates.
+const WRITTEN_COLUMNS: [(&str, &str); 6] = [
+    ("orders", "status"),
+    ("orders", "closed_at"),
+    ("orders", "paid_at"),
+    ("orders", "transaction_id"),
+    ("inventory", "available"),
+    ("inventory", "reserved"),
+];
 
 /// Finds an order ID with several rows, among the orders that are due next.
 const DUPLICATE_ORDER: &str = "select o.id::text
@@ -26,12 +37,20 @@ const STATUSES: &str = "with recursive found (status) as (
     )
     select status from found where status is not null limit 50";
 
-/// Returns flaws in the rows of the views `orders` and `inventory`. Tables with a primary key are not checked.
+/// Returns flaws of the views `orders` and `inventory`. The rows of tables with a primary key are not checked.
 ///
 /// # Errors
 /// [`BookError`] if the database cannot be queried.
 pub async fn view_flaws(client: &Client) -> Result<Vec<Flaw>, BookError> {
     let mut flaws = Vec::new();
+    for (view, column) in WRITTEN_COLUMNS {
+        if is_read_only(client, view, column).await? {
+            let advice = "show a plain column of one table, or give the view an `instead of update` trigger, as in \
+                          docs/own-tables.md#other-names-of-statuses";
+            let problem = "cannot be updated through the view, so closing or paying an order fails";
+            flaws.push(Flaw::new(format!("{view}.{column}"), problem, advice));
+        }
+    }
     if !has_key(client, "orders", "id").await? {
         if let Some(id) = texts(client, DUPLICATE_ORDER).await?.first() {
             let problem = format!("is not unique: there is more than one order {id:?}, and none of them is closed");
@@ -56,7 +75,7 @@ fn status_flaw(statuses: &[String]) -> Option<Flaw> {
     let flaw = |problem, advice: &str| Some(Flaw::new("orders.status", problem, advice));
     let is_misspelled =
         |status: &&String| status.parse::<OrderStatus>().is_err() && OrderStatus::like(status).is_some();
-    let advice = "write pending, paid, cancelled and closed exactly like this, in your own column or in an additional one that the view shows";
+    let advice = "write pending, paid, cancelled and closed exactly like this, or translate them as in docs/own-tables.md#other-names-of-statuses";
     if let Some(status) = statuses.iter().find(is_misspelled) {
         return flaw(format!("is {status:?} for some orders: they are never closed"), advice);
     }
@@ -67,6 +86,16 @@ fn status_flaw(statuses: &[String]) -> Option<Flaw> {
     } else {
         None
     }
+}
+
+/// Returns true if PostgreSQL cannot update this column of a view. The update is only prepared, which needs no right.
+async fn is_read_only(client: &Client, view: &str, column: &str) -> Result<bool, BookError> {
+    let update = format!("update {view} set {column} = {column}");
+    let refusals = [SqlState::FEATURE_NOT_SUPPORTED, SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE];
+    let prepare = async |client: &mut ClientWrapper| {
+        Ok(client.prepare(&update).await.is_err_and(|error| error.code().is_some_and(|code| refusals.contains(code))))
+    };
+    Ok(client.within(is_connection_error, prepare).await?)
 }
 
 /// Returns true if a unique index of the table covers just this column.
@@ -85,7 +114,7 @@ async fn texts(client: &Client, query: &str) -> Result<Vec<String>, BookError> {
         client.batch_execute("rollback").await?;
         match rows {
             Ok(rows) => rows.iter().map(|row| row.try_get(0)).collect(),
-            Err(error) if error.code() == Some(&tokio_postgres::error::SqlState::QUERY_CANCELED) => Ok(Vec::new()),
+            Err(error) if error.code() == Some(&SqlState::QUERY_CANCELED) => Ok(Vec::new()),
             Err(error) => Err(error),
         }
     });

@@ -2,7 +2,7 @@ use database::Client;
 
 use crate::doctor::slow_lookup;
 
-/// Logs missing indexes and views with double rows, which slow the roles down or stop them. A shop that brings its own
+/// Logs missing indexes and flaws of views, which slow the roles down or stop them. A shop that brings its own
 /// tables sees them on the first day this way.
 pub(super) async fn warn_of_flaws(client: Client) {
     match book::slow_lookups(&client).await {
@@ -17,6 +17,6 @@ pub(super) async fn warn_of_flaws(client: Client) {
         Ok(flaws) => {
             flaws.iter().for_each(|flaw| tracing::warn!(advice = flaw.advice, "{} {}", flaw.object, flaw.problem))
         }
-        Err(error) => tracing::warn!(%error, "cannot check whether views show rows twice"),
+        Err(error) => tracing::warn!(%error, "cannot check the views"),
     }
 }
