@@ -168,6 +168,8 @@ async fn a_gateway_that_nobody_knows_is_named_and_holds_no_order_once_it_is_corr
     scene.world.execute("insert into order_book (is_elsewhere) values (true)").await;
     let unseen = scene.world.overdue(&["order", "show", "order-1001"]).await;
     assert!(String::from_utf8_lossy(&unseen.stderr).contains("has not been seen here"), "{unseen:?}");
+    let audit = scene.world.overdue(&["audit"]).await;
+    assert!(String::from_utf8_lossy(&audit.stdout).contains("stock was not checked"), "{audit:?}");
     scene.shop.order("order-1001", -1);
     scene.shop.change("order-1001", |order| order.payments = json!([{ "gateway": "stripe", "trade_no": "pi_1" }]));
     scene.due("order-1001").await;

@@ -6,6 +6,7 @@ use serde::Serialize;
 use tokio_postgres::IsolationLevel;
 
 use crate::BookError;
+use crate::orders::registered_order_location;
 
 /// Result of all checks at one moment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -14,6 +15,8 @@ pub struct Audit {
     pub clean: bool,
     /// Number of orders.
     pub orders: i64,
+    /// True if the shop stores the stock, which no rule can check then.
+    pub is_stock_remote: bool,
     /// Results of the checks.
     pub checks: Vec<Check>,
 }
@@ -58,6 +61,8 @@ const CHECKS: [(&str, &str, &str); 19] = [
         "select o.id as key from orders o
          left join order_log l on l.order_id = o.id collate \"C\"
          where o.status = 'closed'
+           -- The shop may have closed orders itself before the first start.
+           and (l.order_id is not null or coalesce(o.closed_at, o.created_at) >= (select at from first_start))
          group by o.id
          having count(*) filter (where l.to_status = 'closed') - count(*) filter (where l.from_status = 'closed') <> 1",
     ),
@@ -80,7 +85,8 @@ const CHECKS: [(&str, &str, &str); 19] = [
              where l.order_id = o.id collate \"C\" and l.to_status = 'closed' and l.idempotency_key like 'payment-timeout:%'
              order by l.id desc limit 1
          ) closed on true
-         where o.status = 'closed' and o.closed_at < coalesce(closed.deadline, o.payment_deadline)",
+         where o.status = 'closed' and o.closed_at < coalesce(closed.deadline, o.payment_deadline)
+           and (closed.deadline is not null or o.closed_at >= (select at from first_start))",
     ),
     (
         "keys_kept",
@@ -221,6 +227,7 @@ const WITHOUT_LIMITS: &str = "
 /// # Errors
 /// [`BookError`] if the database cannot be queried.
 pub async fn audit(client: &Client, grace: Duration) -> Result<Audit, BookError> {
+    let is_stock_remote = registered_order_location(client).await?.is_some_and(|location| location.is_remote());
     // The connection leaves the pool, because the rules may take longer than the time limit of a call.
     let mut connection = client.take().await?;
     // The server ends the query soon after this process ends. Some platforms do not support this setting.
@@ -234,12 +241,14 @@ pub async fn audit(client: &Client, grace: Duration) -> Result<Audit, BookError>
     for (name, rule, query) in CHECKS {
         // `parameters` gives both parameters a type, also for queries that use none of them.
         let counted = format!(
-            "with parameters as (select $1::float8, $2::text[]), broken as ({query})
+            "with parameters as (select $1::float8, $2::text[]),
+                  first_start as (select coalesce((select registered_at from order_book), '-infinity') as at),
+                  broken as ({query})
              select (select count(*) from broken), coalesce((select array_agg(key::text) from (select key from broken order by key limit 10) first_ten), '{{}}')"
         );
         let row = transaction.query_one(&counted, &[&grace.as_secs_f64(), &reasons]).await?;
         checks.push(Check { name, rule, violations: row.try_get(0)?, examples: row.try_get(1)? });
     }
     transaction.commit().await?;
-    Ok(Audit { clean: checks.iter().all(|check| check.violations == 0), orders, checks })
+    Ok(Audit { clean: checks.iter().all(|check| check.violations == 0), orders, is_stock_remote, checks })
 }

@@ -33,14 +33,20 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
         print_json(&audit)?;
     } else {
         print(table(&audit));
+        if audit.is_stock_remote {
+            print("The stock was not checked, because the shop stores it.");
+        }
     }
     verdict(&audit)
 }
 
 /// Fails if a rule is broken.
 pub(crate) fn verdict(audit: &Audit) -> Result<(), Failure> {
-    let broken = audit.checks.iter().filter(|check| check.violations > 0).count();
-    if audit.clean { Ok(()) } else { Err(Failure::negative(format!("{broken} rules are broken"))) }
+    match audit.checks.iter().filter(|check| check.violations > 0).count() {
+        0 => Ok(()),
+        1 => Err(Failure::negative("1 rule is broken".to_owned())),
+        broken => Err(Failure::negative(format!("{broken} rules are broken"))),
+    }
 }
 
 /// Formats the results as a table.

@@ -110,7 +110,12 @@ mod tests {
             stock_after: Stock { available: 15, reserved: 0 },
             timers: TimerSummary { fired: 7, ..TimerSummary::default() },
             hooks: HookCounts { received: 7, events: 7, refused: 0 },
-            audit: Audit { clean: true, orders: 10, checks: vec![check("no order is late"); 18] },
+            audit: Audit {
+                clean: true,
+                orders: 10,
+                is_stock_remote: false,
+                checks: vec![check("no order is late"); 18],
+            },
         }
     }
 
