@@ -49,6 +49,9 @@ services:
     image: rabbitmq:${RABBITMQ_VERSION:-4.3}-management
     # RabbitMQ names its data directory after the host, so the name must not change.
     hostname: rabbitmq
+    # As root, an early health check would create an Erlang cookie that the server cannot read
+    # (https://github.com/docker-library/rabbitmq/issues/695).
+    user: rabbitmq
     volumes:
       - rabbitmq:/var/lib/rabbitmq
       - ../../rabbitmq/rabbitmq.conf:/etc/rabbitmq/conf.d/20-overdue.conf:ro
