@@ -1,5 +1,6 @@
 """Consumes all events of Overdue, such as order.closed: prints and acknowledges each one. Ends after COUNT events, if a count is given.
 
+    pip install pika
     OVERDUE_AMQP_URL=amqp://... python3 listen.py [COUNT]
 
 The queue is durable, so it keeps the events that arrive while this program is stopped. Events are delivered at least once. Duplicates

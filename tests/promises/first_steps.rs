@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use order::OrderId;
 use tests::manual::{code_blocks, section};
-use tests::{World, binary, read, repository};
+use tests::{World, binary, eventually, read, repository};
 use tokio::process::Command;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -40,6 +40,44 @@ async fn orders_without_items_close_in_the_table_and_behind_a_view() {
         world.audit().await;
         world.close().await;
     }
+}
+
+/// The shop of the manual's example with other names of statuses, a few rows, and an order that it closed last year.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_shop_with_its_own_statuses_and_a_past_passes_doctor_and_audit() {
+    let mut world = World::new().await;
+    world.execute("drop schema public cascade; create schema public").await;
+    let example = code_blocks(&section("docs/own-tables.md", "Example"), "sql");
+    let translation = code_blocks(&section("docs/own-tables.md", "Other names of statuses"), "sql").remove(0);
+    let (function, trigger) = translation.split_once("-- The view").unwrap();
+    world.execute(&example[0].replace("'pending'", "'unpaid'")).await;
+    world.execute("insert into orders overriding system value values (9, 'expired', 1, 'CNY', '2020-01-02', '2020-01-01', null, '2020-01-01')").await;
+    world.database_url += if world.database_url.contains('?') { "&" } else { "?" };
+    world.database_url += "search_path=timeouts";
+    assert!(world.overdue(&["migrate"]).await.status.success());
+    let views =
+        example[1].replace("state as", "timeouts.status(state) as").replace("(state,", "(timeouts.status(state),");
+    world.execute(&format!("{function} {} reset search_path", views.replace(" concurrently", ""))).await;
+    let faults = async || String::from_utf8(world.overdue(&["doctor"]).await.stdout).unwrap();
+    let before = faults().await;
+    assert!(before.contains("orders.status") && before.contains("cannot be updated"), "{before}");
+
+    world.execute(&format!("-- {trigger}")).await;
+    let process = world.start(&["run"]);
+    process.says("running").await;
+    world.execute(&format!("{} analyze", example[2].replace("5 seconds", "1 second"))).await;
+    let closed =
+        "select count(*) from public.orders, public.stock where id = 1 and state = 'expired' and available = 10";
+    eventually("the order is closed", async || world.number(closed).await == 1).await;
+    let after = faults().await;
+    assert!(!after.contains("orders.") && !after.contains("inventory."), "{after}");
+    let audit = async || world.overdue(&["audit", "--grace", "1h"]).await;
+    assert!(audit().await.status.success(), "{:?}", audit().await);
+    // A close without a row in the log is a fault once Overdue runs.
+    world.execute("update public.orders set closed_at = now() where id = 9").await;
+    assert_eq!(audit().await.status.code(), Some(1));
+    process.stop().await;
+    world.close().await;
 }
 
 #[tokio::test]

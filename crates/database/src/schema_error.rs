@@ -59,7 +59,7 @@ pub enum SchemaError {
     Foreign(String),
     /// The schema has a table or view `orders` that is not Overdue's.
     #[error(
-        "the database has a table or view `orders` of its own, and Overdue has not created its tables here yet. There are two options. Keep Overdue's tables apart in a schema: run `create schema overdue`, and add `?search_path=overdue` to the database URL of every process. Or let Overdue work on your own orders: create its tables in such a schema first, then replace `orders`, `order_items` and `inventory` by views, as docs/own-tables.md describes"
+        "the database has a table or view `orders` of its own, and Overdue has not created its tables here yet. There are two options. Keep Overdue's tables apart in a schema: run `create schema overdue`, and add the parameter `search_path=overdue` to the database URL of every process. Or let Overdue work on your own orders: create its tables in such a schema first, then replace `orders`, `order_items` and `inventory` by views, as docs/own-tables.md describes"
     )]
     ForeignOrders,
     /// A migration failed and was rolled back.

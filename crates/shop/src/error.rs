@@ -12,7 +12,9 @@ pub enum OrderError {
     #[error("there is no order {0}")]
     Unknown(OrderId),
     /// No order in this database has this ID, but the shop's service may have one.
-    #[error("order {0} has not been seen here: Overdue queries the shop when its message is due")]
+    #[error(
+        "order {0} has not been seen here: Overdue queries the shop when its message is due. If it was overdue before the first start, see `overdue doctor`"
+    )]
     Unseen(OrderId),
     /// The order has no items.
     #[error("an order needs at least one item")]

@@ -27,7 +27,7 @@ pub enum OrderLocation {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum LocationConflict {
     /// Another location is registered.
-    #[error("all processes use orders {}, but {}. To move the orders for all processes, run `overdue book forget` instead", .0.place(), .0.advice())]
+    #[error("all processes use orders {}, but {}. To move the orders for all processes, run `overdue book forget` instead; after a trial, start with an empty database", .0.place(), .0.advice())]
     Registered(OrderLocation),
     /// Orders of this database are pending. The shop would be queried about them.
     #[error(
@@ -45,7 +45,7 @@ impl OrderLocation {
 
     fn place(&self) -> String {
         match self {
-            Self::Database => "in this database".to_owned(),
+            Self::Database => "in Overdue's PostgreSQL".to_owned(),
             Self::ShopService => "in a service of the shop".to_owned(),
             Self::ShopTables(table) => format!("in the shop's table {table}"),
         }
