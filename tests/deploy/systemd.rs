@@ -18,7 +18,7 @@ pub(crate) async fn units() -> String {
     let folder = std::env::temp_dir().join(format!("overdue-units-{}", std::process::id()));
     std::fs::create_dir_all(&folder).expect("a folder");
     let program = tests::binary();
-    let unit = read(UNIT).replace("/usr/bin/overdue", program.to_str().expect("a path"));
+    let unit = read(UNIT).replace("/usr/bin/overdue", &format!("'{}'", program.display()));
     let mut units: Vec<PathBuf> = Vec::new();
     for role in ["relay", "worker", "sweep", "webhooks", "api", "console"] {
         units.push(folder.join(format!("overdue@{role}.service")));
