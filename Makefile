@@ -111,9 +111,11 @@ bench-alternatives: ## measure other ways to close orders, and caches (half an h
 bench-quick: ## measure the main parts in three minutes
 	@$(BENCH) --quick
 
+# Clippy runs twice, because --all-targets skips the tests that have `test = false`.
 check: ## check formatting, lints, documentation, dependencies and licences
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy --workspace --all-targets --features overdue/otel -- --deny warnings
+	$(CARGO) clippy --workspace --test '*' --features overdue/otel -- --deny warnings
 	RUSTDOCFLAGS='--deny warnings' $(CARGO) doc --workspace --features overdue/otel --no-deps --document-private-items
 	$(CARGO) check --locked --manifest-path fuzz/Cargo.toml
 	scripts/check-layers

@@ -1,6 +1,6 @@
 //! Programs of others that check what we ship.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Output;
 
 use serde_json::Value;
