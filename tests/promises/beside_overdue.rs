@@ -67,7 +67,8 @@ async fn the_trade_of_an_abandoned_order_is_queried_less_and_less_often() {
     let wait = "select extract(epoch from ask_at - now())::bigint from payments";
     world.execute("update payments set created_at = now() - interval '2 hours', ask_at = now()").await;
     let before = simulator.statistics().calls;
-    let process = start(&world, &simulator, "worker,sweep", &[]).await;
+    // A worker would query the trade too, for the message that the close has scheduled.
+    let process = start(&world, &simulator, "sweep", &[]).await;
     eventually("the sweep has looked", async || simulator.statistics().calls > before).await;
     process.stop().await;
     let wait = world.number(wait).await;
