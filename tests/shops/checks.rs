@@ -269,6 +269,6 @@ async fn payments_are_examined_as_well_as_closes() {
     }
     bench.file = bench.file.replace("pay_typ = 1", "order_type = 0");
     let (code, text) = bench.check_as(&bench.shop.url(), &["101"]).await;
-    assert!(code == Some(0) && text.contains("is recorded as paid so") && text.contains("payment_time"), "{text}");
+    assert!(code == Some(0) && text.contains("is recorded as paid as") && text.contains("payment_time"), "{text}");
     bench.close().await;
 }
