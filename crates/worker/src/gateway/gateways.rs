@@ -1,4 +1,4 @@
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Duration;
 
@@ -34,7 +34,7 @@ struct Account {
 /// Clients by the names that gateways have in the table `payments`.
 #[derive(Default, Clone)]
 struct Routes {
-    clients: HashMap<String, Arc<GatewayClient>>,
+    clients: BTreeMap<String, Arc<GatewayClient>>,
     /// Names of accounts that nobody can query.
     gone: HashSet<String>,
 }
@@ -120,9 +120,7 @@ impl Gateways {
     /// Returns the names of the gateways, in alphabetical order.
     #[must_use]
     pub fn names(&self) -> Vec<String> {
-        let mut names: Vec<String> = self.routes().clients.keys().cloned().collect();
-        names.sort();
-        names
+        self.routes().clients.keys().cloned().collect()
     }
 
     /// Returns the entries under which the gateways are registered in the database, so that every process queries the
@@ -188,11 +186,7 @@ impl Gateways {
 
     /// Returns the clients of all accounts at a gateway, that of the present account first.
     pub(crate) fn clients_of(&self, gateway: &str) -> Vec<Arc<GatewayClient>> {
-        let routes = self.routes();
-        let mut clients: Vec<_> =
-            routes.clients.values().filter(|client| gateway_of(&client.name) == gateway).cloned().collect();
-        clients.sort_by(|one, other| one.name.cmp(&other.name));
-        clients
+        self.routes().clients.values().filter(|client| gateway_of(&client.name) == gateway).cloned().collect()
     }
 
     /// Returns true if nobody can query the account with this name.
