@@ -30,9 +30,11 @@ fn the_runbook_has_every_reason_for_parking_with_its_advice() {
         .collect();
     // Reasons with the same advice share a row.
     let reasons_of = |row: &Vec<&str>| all("`([a-z0-9_]+)`", row[0]);
-    let written: BTreeSet<(String, &str)> =
+    let mut written: Vec<(String, &str)> =
         rows.iter().flat_map(|row| reasons_of(row).into_iter().map(|reason| (reason, row[2]))).collect();
-    let expected = BTreeSet::from(ParkReason::ALL.map(|reason| (reason.code().to_owned(), reason.advice())));
+    let mut expected = ParkReason::ALL.map(|reason| (reason.code().to_owned(), reason.advice()));
+    written.sort();
+    expected.sort();
     assert_eq!(written, expected);
 }
 
@@ -256,10 +258,11 @@ fn names_of_files(folder: &Path) -> BTreeSet<String> {
         if path.is_dir() {
             names.extend(names_of_files(&path));
         } else if let Ok(text) = std::fs::read_to_string(&path) {
-            names.extend(all(
-                r"[ `\x22(]((?:docs|rabbitmq)/[A-Za-z.-]+\.(?:md|sql|json|conf|config)\b(?:#[a-z-]+)?)",
-                &text,
-            ));
+            // Paths such as /etc/rabbitmq/rabbitmq.conf are not files of the repository.
+            for start in [r"\b(docs", r"[ `\x22(](rabbitmq"] {
+                let file = r"/[A-Za-z.-]+\.(?:md|sql|json|conf|config)\b(?:#[a-z-]+)?)";
+                names.extend(all(&format!("{start}{file}"), &text));
+            }
         }
     }
     names
