@@ -63,11 +63,7 @@ async fn two_tenants_in_one_database_are_both_swept() {
     let mut sweeps = Vec::new();
     for tenant in ["one", "two"] {
         world.execute(&format!("create schema {tenant}")).await;
-        let url = format!(
-            "{}{}search_path={tenant}",
-            world.database_url,
-            if world.database_url.contains('?') { '&' } else { '?' }
-        );
+        let url = world.database_url_in(tenant);
         let command = |arguments: &[&str]| {
             let mut command = world.command(arguments);
             command.env("OVERDUE_DATABASE_URL", &url);

@@ -52,8 +52,7 @@ async fn a_shop_with_its_own_statuses_and_a_past_passes_doctor_and_audit() {
     let (function, trigger) = translation.split_once("-- The view").unwrap();
     world.execute(&example[0].replace("'pending'", "'unpaid'")).await;
     world.execute("insert into orders overriding system value values (9, 'expired', 1, 'CNY', '2020-01-02', '2020-01-01', null, '2020-01-01')").await;
-    world.database_url += if world.database_url.contains('?') { "&" } else { "?" };
-    world.database_url += "search_path=timeouts";
+    world.database_url = world.database_url_in("timeouts");
     assert!(world.overdue(&["migrate"]).await.status.success());
     let views =
         example[1].replace("state as", "timeouts.status(state) as").replace("(state,", "(timeouts.status(state),");

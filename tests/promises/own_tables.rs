@@ -248,8 +248,7 @@ async fn the_example_of_the_manual_closes_an_order_of_the_shop() {
     let [tables, views, order, rights] = <[String; 4]>::try_from(blocks).expect("three steps and the rights");
     let mut connection = world.pool.acquire().await.unwrap();
     sqlx::raw_sql(AssertSqlSafe(tables)).execute(&mut *connection).await.unwrap();
-    let separator = if world.database_url.contains('?') { '&' } else { '?' };
-    let url = format!("{}{separator}search_path=timeouts", world.database_url);
+    let url = world.database_url_in("timeouts");
     let command = |arguments: &[&str]| {
         let mut command = world.command(arguments);
         command.env("OVERDUE_DATABASE_URL", &url);

@@ -230,7 +230,7 @@ async fn a_database_may_be_shared_with_a_shop() {
 
     // A search path that leads elsewhere.
     let mut command = world.command(&["audit"]);
-    command.env("OVERDUE_DATABASE_URL", format!("{}{}search_path=elsewhere", world.database_url, separator(&world)));
+    command.env("OVERDUE_DATABASE_URL", world.database_url_in("elsewhere"));
     let elsewhere = command.output().await.unwrap();
     assert!(String::from_utf8_lossy(&elsewhere.stderr).contains("search_path=public"), "{elsewhere:?}");
 
@@ -243,7 +243,7 @@ async fn a_database_may_be_shared_with_a_shop() {
     assert_eq!(world.number("select count(*) from pg_tables where schemaname = 'public'").await, 1, "nothing was made");
     // The first of the two ways that it names, to the letter.
     world.execute("create schema overdue").await;
-    let url = format!("{}{}search_path=overdue", world.database_url, separator(&world));
+    let url = world.database_url_in("overdue");
     for arguments in
         [&["migrate"][..], &["stock", "add", "tea", "5"], &["order", "create", "A-1", "--item", "tea=1"], &["audit"]]
     {
@@ -253,10 +253,6 @@ async fn a_database_may_be_shared_with_a_shop() {
     }
     assert_eq!(world.number("select count(*) from overdue.orders").await, 1);
     world.close().await;
-}
-
-fn separator(world: &World) -> char {
-    if world.database_url.contains('?') { '&' } else { '?' }
 }
 
 /// What is changed by hand is written down, and a deadline that is brought forward arms itself.

@@ -279,6 +279,13 @@ impl World {
         self.other_command(binary(), arguments)
     }
 
+    /// Returns the URL of the database with this search path.
+    #[must_use]
+    pub fn database_url_in(&self, schema: &str) -> String {
+        let separator = if self.database_url.contains('?') { '&' } else { '?' };
+        format!("{}{separator}search_path={schema}", self.database_url)
+    }
+
     /// Any program, with the settings of this world.
     #[must_use]
     pub fn other_command(&self, program: impl AsRef<OsStr>, arguments: &[&str]) -> Command {
