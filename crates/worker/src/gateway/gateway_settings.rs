@@ -21,7 +21,7 @@ pub struct GatewaySettings {
     pub back_off: Policy,
     /// Number of attempts without a result after which an order is parked. With the default delays, 60 take nine hours.
     pub attempts_max: u32,
-    /// How long past its deadline an order may wait, for example for a paying customer, before waiting uses up
+    /// Time past its deadline that an order may wait, for example for a paying customer, before waiting uses up
     /// attempts.
     pub later_max: Duration,
     /// Delay of an order while its gateway cannot be called at all.

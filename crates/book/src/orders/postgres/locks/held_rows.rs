@@ -2,7 +2,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-/// How long calls skip a row after finding it locked for long.
+/// Time for which calls skip a row after finding it locked for long.
 const SKIPPED_FOR: Duration = Duration::from_secs(5);
 
 /// Row that another transaction holds.
