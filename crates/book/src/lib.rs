@@ -11,12 +11,13 @@
 //! | `money` | gateways, trades and refunds |
 //! | `parked` | messages that wait for a person |
 //! | `check` | checks for doctor, audit and metrics |
-//! | `watch` | data for the console: processes, steps of orders, actions of operators |
+//! | `monitoring` | data for the console: processes, steps of orders, actions of operators |
 //! | `registered_services`, `table_places` | what belongs to this database, and not to a copy of it |
 //! | `sql` | errors, and helpers for all statements |
 
 mod check;
 mod money;
+mod monitoring;
 mod orders;
 mod parked;
 mod registered_services;
@@ -24,11 +25,11 @@ mod sql;
 mod stopped_endpoints;
 mod table_places;
 mod timers;
-mod watch;
 
 pub use check::*;
 pub use database::ServerTime;
 pub use money::*;
+pub use monitoring::*;
 pub use orders::*;
 pub use parked::*;
 pub use registered_services::{ServiceKind, claim_registrations, register_services};
@@ -36,4 +37,3 @@ pub use sql::BookError;
 pub use stopped_endpoints::{StoppedEndpoint, StoppedEndpoints};
 pub use table_places::{TablePlace, foreign_owner, table_places};
 pub use timers::*;
-pub use watch::*;
