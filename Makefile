@@ -46,13 +46,13 @@ release: ## build the program for production and print its folder
 package: ## build the Debian package, archive, man pages and bill of materials in target/dist
 	scripts/package all
 
-demo: ## simulate a shop for half a minute, and check orders, stock and payments; SHOP=mall has its orders in MariaDB
-ifeq ($(SHOP),)
+demo: ## simulate a shop for half a minute, and check orders, stock and payments; SHOP=mall has its orders in MariaDB; WATCH=1 only watches
+ifeq ($(SHOP)$(WATCH),)
 	programs=$$($(PROGRAMS)) && $(LOCAL) "$$programs/overdue" demo
 else
 	test -n "$$OVERDUE_SHOP_DATABASE_URL$$OVERDUE_SHOP_DATABASE_URL_FILE" || \
 	  scripts/local need mariadbd mariadb-server-core mariadb-client-core
-	programs=$$($(PROGRAMS)) && scripts/local run-apart $(SHOP) "$$programs/overdue" demo --shop $(SHOP)
+	programs=$$($(PROGRAMS)) && scripts/local run-apart $(or $(SHOP),mall) "$$programs/overdue" demo --shop $(or $(SHOP),mall) $(if $(WATCH),--watch)
 endif
 
 test: build ## run the tests that need only RabbitMQ and PostgreSQL (ten minutes with the build, four without)

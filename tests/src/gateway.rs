@@ -61,6 +61,7 @@ pub fn impatient() -> GatewaySettings {
         unavailable_delay: Duration::from_millis(500),
         refund_age_max: Duration::from_secs(3600),
         look_again_after: Duration::from_millis(500),
+        is_watching: false,
     }
 }
 

@@ -25,6 +25,7 @@ pub(crate) async fn notify(
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<Response, Problem> {
+    service.check_is_closing()?;
     match service.notifications.take(&gateway, &headers, &body).await {
         Ok(NotificationOutcome::Credited(id, PaymentOutcome::Unchanged)) => {
             // A trigger of the shop may have prevented the change, so the gateway should try again.

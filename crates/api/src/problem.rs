@@ -103,6 +103,8 @@ pub enum ProblemKind {
     PreconditionFailed,
     /// The order has no payment that needs a decision, or several, or its gateway reported too little about it.
     PaymentNotDecidable,
+    /// Overdue only watches, and changes no order.
+    Watching,
 }
 
 /// Media type of problem details.
@@ -110,7 +112,7 @@ pub(crate) const PROBLEM_JSON: &str = "application/problem+json";
 
 impl ProblemKind {
     /// All kinds.
-    pub const ALL: [Self; 40] = [
+    pub const ALL: [Self; 41] = [
         Self::Unauthorized,
         Self::BodyTooLarge,
         Self::BodyTooSlow,
@@ -151,6 +153,7 @@ impl ProblemKind {
         Self::TimerNotArmed,
         Self::PreconditionFailed,
         Self::PaymentNotDecidable,
+        Self::Watching,
     ];
 
     /// Returns the HTTP status and the name, which is the last part of the URN.
@@ -197,6 +200,7 @@ impl ProblemKind {
             Self::TimerNotArmed => (StatusCode::CONFLICT, "timer-not-armed"),
             Self::PreconditionFailed => (StatusCode::PRECONDITION_FAILED, "precondition-failed"),
             Self::PaymentNotDecidable => (StatusCode::CONFLICT, "payment-not-decidable"),
+            Self::Watching => (StatusCode::SERVICE_UNAVAILABLE, "watching"),
         }
     }
 }
@@ -320,6 +324,7 @@ impl From<SqlError> for Problem {
                 Self::new(ProblemKind::InvalidRequest, detail)
             }
             _ if code == "OV006" => Self::new(ProblemKind::Refused, message),
+            _ if code == "OV007" => Self::new(ProblemKind::Watching, message),
             // The statement got no response, the server cannot execute it now, or a right, table or column is missing.
             None | Some("25" | "3D" | "3F" | "42") => database_away(&error),
             _ if means_busy(&code) => database_away(&error),

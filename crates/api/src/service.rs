@@ -1,6 +1,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use book::{Mode, WATCHING};
 use database::SqlxPool;
 use shop::OrderError;
 use trace::Throttle;
@@ -39,6 +40,8 @@ pub struct OrderService {
     /// Service or database of the shop in which orders are created and changed. `None` means that orders are in
     /// Overdue's database.
     pub elsewhere: Option<String>,
+    /// Mode of the deployment.
+    pub mode: Mode,
     /// Bearer token for orders and timers. `None` means that only programs on this machine have access.
     pub token: Option<Token>,
     /// Limits repeated warnings.
@@ -50,9 +53,17 @@ pub struct OrderService {
 pub(crate) const SETTLE_WAIT: Duration = Duration::from_secs(3);
 
 impl OrderService {
-    /// Returns an error if the shop has the orders.
+    /// Returns an error while the deployment only watches. Clients and gateways then repeat their request.
+    pub(crate) fn check_is_closing(&self) -> Result<(), Problem> {
+        match self.mode {
+            Mode::Closing => Ok(()),
+            Mode::Watching => Err(Problem::new(ProblemKind::Watching, WATCHING)),
+        }
+    }
+
+    /// Returns an error if the shop has the orders, or changes them itself because the deployment only watches.
     pub(crate) fn check_is_here(&self) -> Result<(), Problem> {
-        let Some(place) = &self.elsewhere else { return Ok(()) };
+        let Some(place) = &self.elsewhere else { return self.check_is_closing() };
         let detail = format!("orders are in {place}: create and change them there");
         Err(Problem::new(ProblemKind::OrdersElsewhere, detail))
     }

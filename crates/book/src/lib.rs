@@ -10,6 +10,7 @@
 //! | `timers` | deadlines without an order |
 //! | `money` | gateways, trades and refunds |
 //! | `parked` | messages that wait for a person |
+//! | `watch` | the mode of the deployment, and what it would have done while it watched |
 //! | `check` | checks for doctor, audit and metrics |
 //! | `monitoring` | data for the console: processes, steps of orders, actions of operators |
 //! | `registered_services`, `table_places` | what belongs to this database, and not to a copy of it |
@@ -25,6 +26,7 @@ mod sql;
 mod stopped_endpoints;
 mod table_places;
 mod timers;
+mod watch;
 
 pub use check::*;
 pub use database::ServerTime;
@@ -37,3 +39,4 @@ pub use sql::BookError;
 pub use stopped_endpoints::{StoppedEndpoint, StoppedEndpoints};
 pub use table_places::{TablePlace, foreign_owner, table_places};
 pub use timers::*;
+pub use watch::*;

@@ -12,6 +12,7 @@ use tokio_util::task::TaskTracker;
 use worker::PassiveClose;
 
 use crate::access::Access;
+use crate::page::watch::ReportCache;
 use crate::refusal_limiter::RefusalLimiter;
 use crate::snapshot::{Queues, Snapshots};
 
@@ -35,7 +36,7 @@ pub struct Context {
     pub shop: Option<String>,
     /// Lanes, from which an order's next steps are predicted.
     pub lanes: Lanes,
-    /// Runs `doctor` and `audit`.
+    /// Runs `doctor`, `audit` and `watch`.
     pub checks: Arc<dyn CheckRunner>,
     /// Users and the proxy that may name them.
     pub access: Access,
@@ -61,6 +62,12 @@ pub trait CheckRunner: Send + Sync {
     /// # Errors
     /// A sentence for the operator if the check cannot run.
     async fn audit(&self) -> Result<String, String>;
+
+    /// Returns the report of `overdue watch`, or `None` if the deployment has never watched.
+    ///
+    /// # Errors
+    /// A sentence for the operator if the report cannot be made.
+    async fn watch(&self) -> Result<Option<watch::Report>, String>;
 }
 
 /// State that all requests share.
@@ -68,6 +75,7 @@ pub(crate) struct Console {
     pub(crate) context: Context,
     pub(crate) snapshots: Snapshots,
     pub(crate) refusal_limiter: RefusalLimiter,
+    pub(crate) watch_report: ReportCache,
     pub(crate) warnings: trace::Throttle,
 }
 
@@ -83,6 +91,7 @@ impl Console {
             snapshots: Snapshots::new(context.client.clone(), queues),
             context,
             refusal_limiter: RefusalLimiter::default(),
+            watch_report: ReportCache::default(),
             warnings: trace::Throttle::default(),
         }
     }

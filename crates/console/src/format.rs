@@ -45,7 +45,8 @@ impl Moment {
 }
 
 /// Returns a duration in its largest fitting unit: `950 ms`, `12 s`, `3 min`, `5 h`, `4 d`.
-pub(crate) fn duration(duration: Duration) -> String {
+#[must_use]
+pub fn duration(duration: Duration) -> String {
     let seconds = duration.as_secs();
     match seconds {
         0 => format!("{} ms", duration.as_millis()),
@@ -76,7 +77,7 @@ pub(crate) fn duration_in(span: Duration, language: Language) -> String {
 }
 
 /// Returns a number with every digit: `1,234,567`.
-pub(crate) fn number(number: impl Into<i128>) -> String {
+pub fn number(number: impl Into<i128>) -> String {
     let number: i128 = number.into();
     let digits = number.unsigned_abs().to_string();
     let mut grouped = String::new();

@@ -2,7 +2,7 @@
 
 use askama::Template;
 use axum::response::{Html, IntoResponse, Response};
-use book::{ActionRow, OperatorActions};
+use book::{ActionRow, Mode, OperatorActions};
 use http::StatusCode;
 use time::OffsetDateTime;
 
@@ -127,6 +127,7 @@ impl Layout {
             ("/console/timers", t.timers),
             ("/console/doctor", t.doctor),
             ("/console/audit", t.audit),
+            ("/console/watch", t.watch),
             ("/console/actions", t.actions),
         ];
         let path = self.request.path.trim_end_matches('/');
@@ -259,6 +260,11 @@ impl Layout {
         let shop = books.value().and_then(|books| books.shop_outage.as_ref());
         let of_shop = shop.and_then(|shop| outage(self.t.away_shop, &Some((shop.since, shop.problem.clone())), None));
         of_books.into_iter().chain(of_queues).chain(of_shop).collect()
+    }
+
+    /// Returns true if the deployment only watches.
+    pub(crate) fn is_watching(&self) -> bool {
+        self.snapshot.books.value().is_some_and(|books| books.mode == Mode::Watching)
     }
 
     /// Returns the text for a list without entries: `nothing`, or "not known" if the database has not answered yet.

@@ -39,6 +39,7 @@ mod users_file;
 pub use access::{Access, TrustedProxy};
 pub use actions::Action;
 pub use console::{CheckRunner, Context};
+pub use format::{duration, number};
 pub use router::{PAGES, router};
 pub use users::{Users, hash_password};
 pub use users_file::{InvalidUsers, PASSWORD_CHARACTERS_MIN, Role};

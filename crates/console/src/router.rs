@@ -17,13 +17,15 @@ use crate::access::{AccessError, foreign_origin};
 use crate::actions::{Action, subject_of};
 use crate::asset;
 use crate::console::{Console, Context};
-use crate::page::{actions, checks, failure, gateways, lanes, now, order, orders, parked, processes, refunds, timers};
+use crate::page::{
+    actions, checks, failure, gateways, lanes, now, order, orders, parked, processes, refunds, timers, watch,
+};
 use crate::page_request::{LANGUAGE_COOKIE, PageRequest, language};
 use crate::parameters::Parameters;
 use crate::text::Language;
 
 /// Paths of all pages, with example parameters. Tests visit them.
-pub const PAGES: [&str; 14] = [
+pub const PAGES: [&str; 15] = [
     "/console",
     "/console/lanes",
     "/console/orders",
@@ -37,6 +39,7 @@ pub const PAGES: [&str; 14] = [
     "/console/timers",
     "/console/doctor",
     "/console/audit",
+    "/console/watch",
     "/console/actions",
 ];
 
@@ -64,6 +67,7 @@ pub fn router(context: Context) -> Router {
         .route("/console/timers", get(timers::show))
         .route("/console/doctor", get(checks::doctor))
         .route("/console/audit", get(checks::audit))
+        .route("/console/watch", get(watch::show))
         .route("/console/actions", get(actions::show))
         .route("/console/language", get(choose_language))
         .route("/console/act/{action}", post(run_action))

@@ -60,6 +60,7 @@ pub(crate) fn books() -> Books {
         owner: None,
     };
     Books {
+        mode: book::Mode::Closing,
         overview: Overview {
             now: now(),
             overdue: waiting(0, 0),

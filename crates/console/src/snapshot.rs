@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use book::{
-    ActionRow, BookError, MinuteTotals, OperatorActions, Overview, ParkedGroup, ParkedTable, ProcessRow, Processes,
-    RegisteredGateway, ShopOutage, ShopSearch, StoppedEndpoint, StoppedEndpoints,
+    ActionRow, BookError, MinuteTotals, Mode, OperatorActions, Overview, ParkedGroup, ParkedTable, ProcessRow,
+    Processes, RegisteredGateway, ShopOutage, ShopSearch, StoppedEndpoint, StoppedEndpoints,
 };
 use broker::{Broker, Management, QueueState, Topology};
 use database::Client;
@@ -63,6 +63,7 @@ pub(crate) struct LastAnswer<T> {
 
 /// `Books` is everything that the pages share from the database.
 pub(crate) struct Books {
+    pub(crate) mode: Mode,
     pub(crate) overview: Overview,
     pub(crate) processes: Vec<ProcessRow>,
     pub(crate) minutes: Vec<MinuteTotals>,
@@ -235,6 +236,7 @@ async fn load_books(client: &Client, mut minutes: Vec<MinuteTotals>) -> Result<B
     let first = minutes.len().saturating_sub(MINUTES as usize + 1);
     minutes.drain(..first);
     Ok(Books {
+        mode: Mode::of(client).await?,
         overview: book::overview(client).await?,
         processes: processes.all().await?,
         minutes,

@@ -9,7 +9,7 @@ use crate::schema_error::SchemaError;
 use crate::tables::{SHOP_TABLES, TABLES};
 
 /// Files of `migrations/`. The macro of sqlx for them would cost half a minute of compile time.
-const FILES: [(&str, &str); 28] = [
+const FILES: [(&str, &str); 29] = [
     ("0001_orders", include_str!("../../../migrations/0001_orders.sql")),
     ("0002_payments", include_str!("../../../migrations/0002_payments.sql")),
     ("0003_events", include_str!("../../../migrations/0003_events.sql")),
@@ -38,6 +38,7 @@ const FILES: [(&str, &str); 28] = [
     ("0026_shop_tables", include_str!("../../../migrations/0026_shop_tables.sql")),
     ("0027_shop_search", include_str!("../../../migrations/0027_shop_search.sql")),
     ("0028_error_texts", include_str!("../../../migrations/0028_error_texts.sql")),
+    ("0029_watch", include_str!("../../../migrations/0029_watch.sql")),
 ];
 
 /// Table that records the applied migrations. It is Overdue's own, because a shop may also use sqlx in the same
@@ -87,6 +88,8 @@ static MIGRATOR: LazyLock<Migrator> = LazyLock::new(|| {
 pub async fn migrate(connection: &mut PgConnection) -> Result<i64, SchemaError> {
     // Indexes of large tables, and the wait for another program, take longer than the statement timeout.
     sqlx::raw_sql("set statement_timeout = 0; set lock_timeout = 0").execute(&mut *connection).await?;
+    // Migrations may change rows during a watch, too.
+    sqlx::raw_sql("set overdue.is_program = off").execute(&mut *connection).await?;
     // The setting exists since PostgreSQL 17.
     let unlimited = "select set_config(name, '0', false) from pg_settings where name = 'transaction_timeout'";
     sqlx::raw_sql(unlimited).execute(&mut *connection).await?;
@@ -199,7 +202,7 @@ async fn shadowed_table(connection: &mut PgConnection) -> Result<Option<SchemaEr
 }
 
 /// Records the oldest supported program for each migration. Older programs, which do not contain the migration, read it
-/// there.
+/// there. A migration that has excluded older programs since, as that of the watch does, stays as it is.
 async fn record_oldest_programs(connection: &mut PgConnection) -> Result<(), sqlx::Error> {
     if !has_oldest_program(connection).await? {
         let add = "alter table overdue_migrations add column if not exists oldest_program bigint";
@@ -209,7 +212,8 @@ async fn record_oldest_programs(connection: &mut PgConnection) -> Result<(), sql
         (1..).zip(FILES).map(|(version, (_, sql))| (version, oldest_program(sql).unwrap_or(version))).unzip();
     let write = "update overdue_migrations m set oldest_program = oldest.program
                  from unnest($1::bigint[], $2::bigint[]) oldest (version, program)
-                 where m.version = oldest.version and m.oldest_program is distinct from oldest.program";
+                 where m.version = oldest.version and m.oldest_program is distinct from oldest.program
+                   and m.oldest_program is distinct from m.version";
     sqlx::query(write).bind(&versions).bind(&oldest).execute(connection).await.map(drop)
 }
 

@@ -85,12 +85,14 @@ const DEFAULTS: [(&str, &str); 1] = [("jit", "off")];
 
 /// Settings that the statements depend on, whatever defaults a database or user has. A URL may contain them, but
 /// without effect. [`crate::row_security`] explains `row_security`. The SQL function `overdue_restores` takes a session
-/// without `check_function_bodies` and `row_security` for one that restores a backup.
-const RELIED_ON: [(&str, &str); 4] = [
+/// without `check_function_bodies` and `row_security` for one that restores a backup. By `overdue.is_program`, the
+/// guard of the watch tells Overdue's sessions from the shop's.
+const RELIED_ON: [(&str, &str); 5] = [
     ("default_transaction_isolation", "read committed"),
     ("standard_conforming_strings", "on"),
     ("check_function_bodies", "on"),
     ("row_security", "off"),
+    ("overdue.is_program", "on"),
 ];
 
 /// Settings by which the server detects a dead client. With its own defaults, it would keep locks, and the lead of the

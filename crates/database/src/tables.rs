@@ -1,5 +1,5 @@
 /// Overdue's tables. Those of [`SHOP_TABLES`] may be views over a shop's own.
-pub(crate) const TABLES: [&str; 26] = [
+pub(crate) const TABLES: [&str; 29] = [
     "api_requests",
     "checks",
     "freed_stock",
@@ -25,6 +25,9 @@ pub(crate) const TABLES: [&str; 26] = [
     "shop_closes",
     "timers",
     "unreserved_orders",
+    "watch_mode",
+    "watched_orders",
+    "watched_trades",
     "webhook_endpoints",
 ];
 

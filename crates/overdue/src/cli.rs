@@ -3,7 +3,7 @@ use clap::{CommandFactory, Parser, Subcommand};
 
 use crate::commands::{
     audit, book, console_password, gateway, healthcheck, manual, migrate, openapi, order, parked, publish, refunds,
-    shop, stock, timer, topology, vectors, webhook,
+    shop, stock, timer, topology, vectors, watch, webhook,
 };
 use crate::failure::{EXIT_CODES, Failure};
 use crate::settings::{AuthoritySettings, LogSettings};
@@ -71,6 +71,9 @@ pub(crate) enum Command {
     Doctor(Box<doctor::Args>),
     /// Check that orders, payments, stock and messages match; exit 1 if a rule is broken
     Audit(audit::Args),
+    /// Report what Overdue would have done while it watched (`run --watch`); exit 1 if something speaks against
+    /// switching over
+    Watch(Box<watch::Args>),
     /// Print test vectors (JSON) for publishers, services and receivers in other languages
     Vectors(vectors::Args),
     /// Check that the process on this machine is alive; exit 1 if not. For containers without a shell
@@ -120,6 +123,7 @@ impl Command {
             Self::Book(args) => book::run(*args).await,
             Self::Doctor(args) => doctor::run(&args).await,
             Self::Audit(args) => audit::run(&args).await,
+            Self::Watch(args) => watch::run(&args).await,
             Self::Vectors(args) => vectors::run(&args),
             Self::Healthcheck(args) => healthcheck::run(&args).await,
             Self::Completions(args) => {

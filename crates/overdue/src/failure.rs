@@ -2,7 +2,7 @@ use std::fmt;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use book::BookError;
+use book::{BookError, WATCHING};
 use broker::{BrokerError, ManagementError, PublishError};
 use database::{DatabaseError, SchemaError, means_busy};
 use shop::{OrderError, SqlError};
@@ -182,7 +182,7 @@ impl From<SqlError> for Failure {
                 let advice = "docs/database-roles.sql lists the rights that each role needs";
                 Self::new(Kind::Unreachable, anyhow::anyhow!("database: {message}; {advice}"))
             }
-            Some("OV004" | "OV006") => Self::negative(message.to_owned()),
+            Some("OV004" | "OV006" | "OV007") => Self::negative(message.to_owned()),
             _ => Self::new(Kind::Other, anyhow::anyhow!("database: {message}")).with_outage(is_outage(&error)),
         }
     }
@@ -223,6 +223,9 @@ impl From<worker::BulkError> for Failure {
 
 impl From<BookError> for Failure {
     fn from(error: BookError) -> Self {
+        if matches!(&error, BookError::Misconfigured(text) if text == WATCHING) {
+            return Self::negative(WATCHING.to_owned());
+        }
         let is_outage = matches!(error, BookError::Unavailable(_) | BookError::Busy(_) | BookError::Slow(_));
         Self::new(Kind::Unreachable, error).with_outage(is_outage)
     }

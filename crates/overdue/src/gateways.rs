@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use book::Mode;
 use database::Client;
 use payment::{Alipay, PaymentGateway, SignedHttp, SignedHttpSettings, VerificationKey, WeChatPay};
 use secrecy::ExposeSecret;
@@ -38,6 +39,11 @@ fn shared(gateway: impl PaymentGateway + 'static) -> Arc<dyn PaymentGateway> {
 
 /// Returns the gateways that have settings.
 pub(crate) fn gateways(settings: &GatewaySettings) -> Result<Gateways, Failure> {
+    gateways_in(Mode::Closing, settings)
+}
+
+/// Returns the gateways that have settings, for a process in this mode.
+pub(crate) fn gateways_in(mode: Mode, settings: &GatewaySettings) -> Result<Gateways, Failure> {
     let environment = Environment::system(settings.call_timeout()).map_err(Failure::settings)?;
     let present: HashMap<_, _> = accounts(&settings.accounts, &environment)?.into_iter().collect();
     let previous = accounts(&settings.previous.0, &environment)
@@ -50,7 +56,8 @@ pub(crate) fn gateways(settings: &GatewaySettings) -> Result<Gateways, Failure> 
             default.as_str()
         )));
     }
-    Ok(Gateways::with_previous(present, previous, settings.calls()?))
+    let calls = worker::GatewaySettings { is_watching: mode == Mode::Watching, ..settings.calls()? };
+    Ok(Gateways::with_previous(present, previous, calls))
 }
 
 /// Returns a client for each account that has settings, with the name of its gateway.

@@ -17,6 +17,7 @@ mod servers;
 mod settings;
 mod telemetry;
 mod vectors;
+mod watch_report;
 
 use std::process::ExitCode;
 

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use book::{OrderBook, PostgresBook, RemoteOrderTable, ServiceKind};
 use database::{Client, Purpose};
 use mysql::ShopDatabase;
-use remote::{RemoteBook, ShopService, ShopServiceSettings, ShopTables};
+use remote::{RemoteBook, Shop, ShopService, ShopServiceSettings, ShopTables};
 use signed::Environment;
+use watch::OrderReader;
 
 use crate::copied_database::register_services;
 use crate::failure::Failure;
@@ -39,15 +40,33 @@ impl OrderLocation {
 
     /// Returns the order book, which uses these connections.
     pub(crate) fn book(&self, client: &Client) -> Arc<dyn OrderBook> {
-        let table = || RemoteOrderTable::new(client.clone());
+        match self.remote(client) {
+            None => Arc::new(PostgresBook::new(client.clone())),
+            Some(shop) => Arc::new(RemoteBook::new(shop, RemoteOrderTable::new(client.clone()))),
+        }
+    }
+
+    /// Returns access to the orders that can only read them.
+    pub(crate) fn reader(&self, client: &Client) -> OrderReader {
+        OrderReader::new(client, self.remote(client))
+    }
+
+    fn remote(&self, client: &Client) -> Option<Arc<dyn Shop>> {
         match self {
-            Self::Database => Arc::new(PostgresBook::new(client.clone())),
-            Self::ShopService(service) => Arc::new(RemoteBook::new(service.clone(), table())),
+            Self::Database => None,
+            Self::ShopService(service) => Some(service.clone()),
             Self::ShopTables(database, payments) => {
                 let shop = ShopTables::new(Arc::clone(database), client.clone());
-                let shop = shop.recording_payments_by(payments.clone());
-                Arc::new(RemoteBook::new(Arc::new(shop), table()))
+                Some(Arc::new(shop.recording_payments_by(payments.clone())))
             }
+        }
+    }
+
+    /// Returns the database of the shop, if it has the orders.
+    pub(crate) fn tables(&self) -> Option<&ShopDatabase> {
+        match self {
+            Self::ShopTables(database, _) => Some(database),
+            Self::Database | Self::ShopService(_) => None,
         }
     }
 

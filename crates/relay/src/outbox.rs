@@ -11,7 +11,7 @@ use trace::Throttle;
 
 use crate::claim::{
     ClaimedTimeouts, claim_events, claim_oversized_events, claim_timeouts, delete, newest_event, newest_timeout,
-    release,
+    record_watched, release,
 };
 use crate::event_throttle::EventThrottle;
 use crate::outbox_cursor::OutboxCursor;
@@ -213,6 +213,9 @@ impl Outbox {
         connection: &mut PgConnection,
         results: &PublicationResults,
     ) -> Result<(), StatementError> {
+        if self.settings.is_watching && self.rows == RowKind::Timeouts {
+            self.run(record_watched(connection, &results.published)).await?;
+        }
         self.run(delete(connection, &results.published)).await?;
         self.keep_refused_events(connection, results).await?;
         for (rows, delay) in [

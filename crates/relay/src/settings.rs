@@ -21,6 +21,8 @@ pub struct RelaySettings {
     /// Time after which a database connection that does not answer counts as dead. It must be longer than the
     /// connection's statement timeout.
     pub answer_timeout: Duration,
+    /// True if the deployment watches. The order of each timeout is then recorded before its row is deleted.
+    pub is_watching: bool,
 }
 
 impl Default for RelaySettings {
@@ -32,6 +34,7 @@ impl Default for RelaySettings {
             lease: Duration::from_secs(20),
             claim_orders_max: 8192,
             answer_timeout: answer_timeout(STATEMENT_TIMEOUT),
+            is_watching: false,
         }
     }
 }

@@ -18,3 +18,4 @@ pub use search::OrderSearch;
 pub use service::{CallFault, ShopService, ShopServiceSettings, verify};
 pub use shop::{LoadResult, NoVerdict, Outcome, ReportedOrder, Settled, Shop, Verdicts};
 pub use tables::ShopTables;
+pub use terms::reply_to_load;

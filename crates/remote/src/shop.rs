@@ -5,7 +5,9 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use book::{Actor, BookError, CloseRequest, OverduePage, PageRequest, Payment, RemotePayment, Revision, TradeNote};
+use book::{
+    Actor, BookError, CloseRequest, OverduePage, PageRequest, Payment, PendingOrder, RemotePayment, Revision, TradeNote,
+};
 use order::{Deadline, Money, OrderId, OrderStatus};
 use time::OffsetDateTime;
 
@@ -64,6 +66,12 @@ pub trait Shop: Send + Sync + 'static {
         let _ = page;
         Ok(None)
     }
+
+    /// Returns all pending orders, or `None` if the shop cannot list them.
+    ///
+    /// # Errors
+    /// [`BookError`] if the orders cannot be queried.
+    async fn pending(&self) -> Result<Option<Vec<PendingOrder>>, BookError>;
 }
 
 /// Result per requested order. Orders that the shop leaves out are missing.

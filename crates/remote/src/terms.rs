@@ -37,7 +37,8 @@ pub(crate) fn closing(id: &OrderId, facts: &ReportedOrder) -> CloseRequest {
 }
 
 /// Returns the reply for an order that was loaded without a usable state.
-pub(crate) fn reply_to_load<T>(verdict: Option<Result<LoadResult, NoVerdict>>) -> ItemReply<T> {
+#[must_use]
+pub fn reply_to_load<T>(verdict: Option<Result<LoadResult, NoVerdict>>) -> ItemReply<T> {
     match verdict {
         Some(Ok(LoadResult::Unknown)) => ItemReply::Unknown,
         Some(Ok(LoadResult::Later(_))) => ItemReply::Later(LATER),

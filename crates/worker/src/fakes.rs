@@ -233,7 +233,7 @@ impl OrderBook for FakeBook {
                 (None, Some(facts)) => ItemReply::Done(LoadedOrder {
                     facts: facts.clone(),
                     revision: Some(state.revision(id)),
-                    is_held: false,
+                    hold: None,
                     trades: Vec::new(),
                 }),
             };

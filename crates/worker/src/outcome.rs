@@ -1,7 +1,7 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use book::{ItemReply, ServerTime};
+use book::{ItemReply, Obstacle, ObstacleKind, ServerTime};
 use order::{Attempts, Deadline, OrderId, ParkReason, RetryReason, TimeoutId};
 use retry::Policy;
 use time::OffsetDateTime;
@@ -101,6 +101,23 @@ const LOCKED_ATTEMPTS_MAX: u32 = 32;
 impl<I> BatchOutcome<I> {
     pub(crate) fn new(count: usize, time: ServerTime) -> Self {
         Self { outcomes: HashMap::with_capacity(count), rechecks: Vec::new(), time, is_time_exact: true }
+    }
+}
+
+impl BatchOutcome {
+    /// Returns the orders that need an operator or their gateway, with the reasons.
+    pub(crate) fn obstacles(&self) -> Vec<Obstacle> {
+        let obstacle = |(id, outcome): (&OrderId, &Outcome)| {
+            let (kind, detail) = match outcome {
+                Outcome::Parked { reason, detail } => (ObstacleKind::Order, format!("{reason}: {detail}")),
+                Outcome::Held(why) | Outcome::Retried(RetryReason::Unclear(why)) => {
+                    (ObstacleKind::Gateway, why.clone())
+                }
+                _ => return None,
+            };
+            Some(Obstacle { id: id.clone(), kind, detail })
+        };
+        self.outcomes.iter().filter_map(obstacle).collect()
     }
 }
 

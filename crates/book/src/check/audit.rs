@@ -64,7 +64,9 @@ const CHECKS: [(&str, &str, &str); 19] = [
            -- The shop may have closed orders itself before the first start.
            and (l.order_id is not null or coalesce(o.closed_at, o.created_at) >= (select at from first_start))
          group by o.id
-         having count(*) filter (where l.to_status = 'closed') - count(*) filter (where l.from_status = 'closed') <> 1",
+         having count(*) filter (where l.to_status = 'closed') - count(*) filter (where l.from_status = 'closed') <> 1
+            -- The shop closes orders itself during a watch.
+            and (bool_or(l.to_status = 'closed') or max(coalesce(o.closed_at, o.created_at)) >= (select at from switched))",
     ),
     (
         "closed_in_fact",
@@ -143,6 +145,7 @@ const CHECKS: [(&str, &str, &str); 19] = [
         "no order was closed without a query while orders without a recorded payment are paid at a gateway",
         "select o.id as key from orders o join gateways g on g.default_since < o.closed_at and o.id collate \"C\" ~ coalesce(g.trade_nos, '')
          where o.status = 'closed' and o.closed_at < transaction_timestamp() - $1 * interval '1 second'
+           and o.closed_at >= (select at from switched)
            and not exists (select from payments p where p.order_id = o.id collate \"C\")",
     ),
     (
@@ -150,7 +153,8 @@ const CHECKS: [(&str, &str, &str); 19] = [
         "every open payment is queried, even if its order has ended or was deleted",
         "select p.order_id as key from payments p left join orders o on o.id collate \"C\" = p.order_id
          where p.state = 'open' and p.gateway <> 'none' and o.status::text is distinct from 'pending'
-           and p.ask_at < transaction_timestamp() - ($1 + 60) * interval '1 second'",
+           and p.ask_at < transaction_timestamp() - ($1 + 60) * interval '1 second'
+           and (select at from switched) < transaction_timestamp() - ($1 + 60) * interval '1 second'",
     ),
     (
         "not_given_up_early",
@@ -242,7 +246,8 @@ pub async fn audit(client: &Client, grace: Duration) -> Result<Audit, BookError>
         // `parameters` gives both parameters a type, also for queries that use none of them.
         let counted = format!(
             "with parameters as (select $1::float8, $2::text[]),
-                  first_start as (select coalesce((select registered_at from order_book), '-infinity') as at),
+                  switched as (select coalesce((select switched_at from order_book), '-infinity') as at),
+                  first_start as (select greatest((select registered_at from order_book), at) as at from switched),
                   broken as ({query})
              select (select count(*) from broken), coalesce((select array_agg(key::text) from (select key from broken order by key limit 10) first_ten), '{{}}')"
         );

@@ -11,9 +11,10 @@ use super::rights::{Right, rights};
 use crate::BookError;
 use crate::orders::sweep_lock_holders;
 use crate::sql::{is_connection_error, query_value};
+use crate::watch::UNGUARDED;
 
 /// Finding with advice.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub struct Flaw {
     /// Object with the fault, such as a table, a role or a process.
     pub object: String,
@@ -24,7 +25,8 @@ pub struct Flaw {
 }
 
 impl Flaw {
-    pub(crate) fn new(object: impl Into<String>, problem: impl Into<String>, advice: impl Into<String>) -> Self {
+    /// Returns a flaw of this object.
+    pub fn new(object: impl Into<String>, problem: impl Into<String>, advice: impl Into<String>) -> Self {
         Self { object: object.into(), problem: problem.into(), advice: advice.into() }
     }
 }
@@ -310,6 +312,7 @@ async fn try_closing(client: &Client) -> Result<Option<Flaw>, BookError> {
     }
     let tried = client.within(is_connection_error, async |client| {
         client.batch_execute(BEGIN).await?;
+        client.batch_execute(UNGUARDED).await?;
         let outcome = async {
             let pending = "select id::text from orders where status = 'pending' order by payment_deadline limit 1 for update skip locked";
             let Some(order) = client.query_opt(pending, &[]).await? else { return Ok(None) };

@@ -1,11 +1,11 @@
 //! Held orders: they were overdue before Overdue first ran in a database, such as unpaid orders that were imported from
-//! another shop system. The sweep leaves them alone until an operator decides how to close them.
+//! another shop system, or long before the switch from watching. The sweep leaves them alone until an operator decides
+//! how to close them.
 
 use database::Client;
 
-use super::order_location::registered_order_location;
+use crate::BookError;
 use crate::sql::{is_connection_error, query_value};
-use crate::{BookError, OrderLocation};
 
 /// Releases the held orders to the sweep, which closes them, and returns their number. `with_stock` means that their
 /// stock was reserved in this database and becomes available again.
@@ -14,14 +14,6 @@ use crate::{BookError, OrderLocation};
 /// [`BookError`] if the database cannot be queried, or rejects the change.
 pub async fn close_held_orders(client: &Client, with_stock: bool) -> Result<i64, BookError> {
     query_value(client, "select overdue_close_held($1)", &[&with_stock]).await
-}
-
-/// Returns true if the orders are in tables of the shop.
-///
-/// # Errors
-/// [`BookError`] if the database cannot be queried.
-pub async fn has_orders_in_shop_tables(client: &Client) -> Result<bool, BookError> {
-    Ok(matches!(registered_order_location(client).await?, Some(OrderLocation::ShopTables(_))))
 }
 
 /// Lets the search take in orders in tables of the shop that were overdue before it first ran, and returns their number.
@@ -35,11 +27,12 @@ pub async fn close_held_shop_orders(client: &Client) -> Result<Option<i64>, Book
     if !is_read {
         return Ok(None);
     }
+    let known = close_held_orders(client, true).await?;
     let rows = client.within(is_connection_error, async |client| {
         let release = "update order_book set old_before = null, old_orders = 0
                        from (select old_orders as count from order_book where old_before is not null) before
                        returning count";
         client.query(release, &[]).await
     });
-    Ok(Some(rows.await?.first().map_or(Ok(0), |row| row.try_get(0))?))
+    Ok(Some(known + rows.await?.first().map_or(Ok(0), |row| row.try_get(0))?))
 }

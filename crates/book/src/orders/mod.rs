@@ -13,16 +13,15 @@ mod stock_repairs;
 mod sweep_lock;
 
 pub use self::column_types::unfit_columns;
-pub use self::held_orders::{close_held_orders, close_held_shop_orders, has_orders_in_shop_tables};
+pub use self::held_orders::{close_held_orders, close_held_shop_orders};
 pub use self::order_book::{
-    Actor, BookResult, CloseRequest, ClosedOrder, EarlyTimeout, ItemReply, LoadedOrder, OrderBook, OverduePage,
-    PageCursor, PageRequest, Payment, PaymentOutcome, RecordedTrade, Reply, Revision, TradeFinding, TradeNote,
-    UnmatchedPayment,
+    Actor, BookResult, CloseRequest, ClosedOrder, EarlyTimeout, Hold, ItemReply, LoadedOrder, Obstacle, ObstacleKind,
+    OrderBook, OverduePage, PageCursor, PageRequest, Payment, PaymentOutcome, RecordedTrade, Reply, Revision,
+    TradeFinding, TradeNote, UnmatchedPayment,
 };
-pub(crate) use self::order_location::registered_order_location;
 pub use self::order_location::{
     LocationConflict, LocationReset, OrderLocation, order_location_conflict, register_order_location,
-    reset_order_location, set_function_search_paths,
+    registered_order_location, reset_order_location, set_function_search_paths,
 };
 pub use self::postgres::{
     Attempt, BegunClose, BegunCloses, PendingOrder, PostgresBook, RemoteOrder, RemoteOrderTable, RemotePayment,

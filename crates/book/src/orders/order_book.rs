@@ -1,5 +1,6 @@
 mod closing;
 mod early_timeout;
+mod obstacle;
 mod page;
 mod payment;
 mod reply;
@@ -11,8 +12,9 @@ use database::ServerTime;
 use order::OrderId;
 use trace::TraceParent;
 
-pub use self::closing::{Actor, CloseRequest, ClosedOrder, LoadedOrder, RecordedTrade, Revision};
+pub use self::closing::{Actor, CloseRequest, ClosedOrder, Hold, LoadedOrder, RecordedTrade, Revision};
 pub use self::early_timeout::EarlyTimeout;
+pub use self::obstacle::{Obstacle, ObstacleKind};
 pub use self::page::{OverduePage, PageCursor, PageRequest};
 pub use self::payment::{Payment, PaymentOutcome, TradeFinding, TradeNote, UnmatchedPayment};
 pub use self::reply::{BookResult, ItemReply, Reply};
@@ -82,6 +84,15 @@ pub trait OrderBook: Send + Sync {
     /// # Errors
     /// [`BookError`] if nothing was recorded, or if the result is unknown.
     async fn record_unmatched_payments(&self, payments: &[UnmatchedPayment]) -> Result<(), BookError>;
+
+    /// Records why orders could not be settled. Only the watch needs that: otherwise their messages are retried or parked.
+    ///
+    /// # Errors
+    /// [`BookError`] if nothing was recorded, or if the result is unknown.
+    async fn record_obstacles(&self, obstacles: &[Obstacle]) -> Result<(), BookError> {
+        let _ = obstacles;
+        Ok(())
+    }
 
     /// Returns true if this payment already pays its order or is refunded. For a remote order, returns true if the shop
     /// has recorded the payment; a later refund is the shop's own business.

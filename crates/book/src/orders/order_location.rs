@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use database::Client;
 
-use crate::BookError;
 use crate::sql::{DatabaseClock, is_connection_error, query_value};
+use crate::{BookError, Mode};
 
 /// Location of the orders.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -95,8 +95,11 @@ pub async fn register_order_location(
     let registered = client.within(is_connection_error, async |client| {
         let transaction = client.transaction().await?;
         transaction.batch_execute("set local statement_timeout = 0").await?;
-        let register = "insert into order_book (is_elsewhere, held_before, place)
-                        select $1, case when not $1 then overdue_first_start() end, $2 where not ($1 and exists (select from orders where status = 'pending'))
+        // During a watch all orders are held, and the switch to closing takes the place of the first start.
+        let register = "insert into order_book (is_elsewhere, held_before, switched_at, place)
+                        select $1, coalesce(never, case when not $1 then overdue_first_start() end), never, $2
+                        from (select (select timestamptz 'infinity' from watch_mode where ended_at is null) as never) watch
+                        where not ($1 and exists (select from orders where status = 'pending'))
                         on conflict do nothing";
         if transaction.query("select from order_book", &[]).await?.is_empty() {
             transaction.execute(register, &[&is_elsewhere, &place]).await?;
@@ -124,7 +127,10 @@ pub async fn order_location_conflict(
 }
 
 /// Returns the registered location, or `None` before the first start.
-pub(crate) async fn registered_order_location(client: &Client) -> Result<Option<OrderLocation>, BookError> {
+///
+/// # Errors
+/// [`BookError`] if the database cannot be queried.
+pub async fn registered_order_location(client: &Client) -> Result<Option<OrderLocation>, BookError> {
     let rows = client.within(is_connection_error, async |client| {
         client.query(&client.prepare_cached("select is_elsewhere, place from order_book").await?, &[]).await
     });
@@ -148,7 +154,7 @@ pub enum LocationReset {
 
 /// Deletes the registered location, so that the next process that starts registers its own. While orders are pending,
 /// this is done only for remote orders and only if `cancel` is set: their rows are then cancelled, so that no process
-/// takes them for orders.
+/// takes them for orders. A watch forgets the orders that it has seen.
 ///
 /// # Errors
 /// [`BookError`] if the database cannot be queried.
@@ -158,11 +164,16 @@ pub async fn reset_order_location(client: &Client, cancel: bool) -> Result<Locat
     if pending > 0 && !(cancel && location.is_remote()) {
         return Ok(LocationReset::Pending(pending, location));
     }
+    let is_watching = Mode::of(client).await? == Mode::Watching;
     let cancelled = client.within(is_connection_error, async |client| {
         let transaction = client.transaction().await?;
         transaction.execute("delete from order_book", &[]).await?;
+        if is_watching {
+            transaction.batch_execute("delete from watched_orders; delete from watched_trades").await?;
+        }
         let cancelled = match location {
             OrderLocation::Database => 0,
+            _ if is_watching && pending == 0 => 0,
             OrderLocation::ShopService | OrderLocation::ShopTables(_) => {
                 transaction.execute("update orders set status = 'cancelled' where status = 'pending'", &[]).await?
             }

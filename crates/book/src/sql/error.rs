@@ -36,6 +36,8 @@ pub(crate) enum Failure {
     Locked(String),
     Slow(String),
     Refused(String),
+    /// The deployment only watches.
+    Watching(String),
 }
 
 impl From<Failure> for BookError {
@@ -46,6 +48,7 @@ impl From<Failure> for BookError {
             Failure::Locked(text) => Self::Slow(format!("another transaction holds a row locked: {text}")),
             Failure::Slow(text) => Self::Slow(text),
             Failure::Refused(text) => Self::Refused(text),
+            Failure::Watching(text) => Self::Misconfigured(text),
         }
     }
 }
@@ -94,6 +97,8 @@ pub(crate) fn failure(error: &tokio_postgres::Error) -> Failure {
         code if *code == SqlState::INSUFFICIENT_PRIVILEGE => {
             Failure::Refused(format!("{text}; docs/database-roles.sql lists the rights that each role needs"))
         }
+        // The guard of the watch refuses every order.
+        code if code.code() == "OV007" => Failure::Watching(db.message().to_owned()),
         code if *code == SqlState::LOCK_NOT_AVAILABLE => Failure::Locked(text),
         code if *code == SqlState::QUERY_CANCELED => Failure::Slow(text),
         code if means_busy(code.code()) => Failure::Busy(text),

@@ -1,4 +1,5 @@
 use database::Client;
+use tokio_postgres::Row;
 use tokio_postgres::types::{FromSql, ToSql};
 
 use crate::BookError;
@@ -17,4 +18,16 @@ where
         client.query_one(&client.prepare_cached(query).await?, arguments).await
     });
     Ok(row.await?.try_get(0)?)
+}
+
+/// Runs a statement and returns its rows.
+pub(crate) async fn query_rows(
+    client: &Client,
+    statement: &str,
+    arguments: &[&(dyn ToSql + Sync)],
+) -> Result<Vec<Row>, BookError> {
+    let rows = client.within(is_connection_error, async |client| {
+        client.query(&client.prepare_cached(statement).await?, arguments).await
+    });
+    Ok(rows.await?)
 }

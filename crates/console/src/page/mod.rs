@@ -14,6 +14,7 @@ mod problems;
 pub(crate) mod processes;
 pub(crate) mod refunds;
 pub(crate) mod timers;
+pub(crate) mod watch;
 
 /// Maximum number of rows on a page.
 pub(crate) const ROWS: i64 = 50;

@@ -338,4 +338,47 @@ texts! {
     a_failed: "failed", "失败";
     a_refused: "refused", "已拒绝";
     actions_help: "Actions that were started or refused in the console. They are kept for a year.", "通过控制台执行或被拒绝的操作，保留一年。";
+
+    // Watch.
+    watch: "Watch", "观察";
+    watching_banner: "Overdue only watches and changes no order. Closes and payments on these pages are those that it would make.", "Overdue 仅在观察，不更改任何订单。页面上的关闭和支付均为其将会执行的操作。";
+    watch_help: "What Overdue would have done, beside what your shop did. `overdue watch --limit 1000` lists more orders.", "Overdue 将会执行的操作与商城实际操作的对比。`overdue watch --limit 1000` 可列出更多订单。";
+    w_never: "Overdue has never watched here. Start its processes with OVERDUE_WATCH=true.", "Overdue 从未在此观察。请使用 OVERDUE_WATCH=true 启动进程。";
+    w_begun: "Start of the watch:", "观察开始：";
+    w_ended: "Switch to closing:", "切换为关闭订单：";
+    w_finds: "Does it find all orders?", "能否找到所有订单？";
+    w_pending: "{} pending orders seen, {} in the table. {} have had a row in the outbox or a message.", "已发现 {} 个待支付订单，表中共 {} 个。其中 {} 个有过发件箱记录或消息。";
+    w_seen: "Orders seen in all: {}.", "累计发现订单：{} 个。";
+    w_closes: "What would it close, and when?", "会关闭哪些订单，何时关闭？";
+    w_would_close: "Overdue would have closed: {}.", "Overdue 将会关闭：{} 个。";
+    w_also_closed: "Of these, your own job closed: {}.", "其中商城自己的任务关闭了：{} 个。";
+    w_closed_first: "Closed by your job before Overdue had decided: {}.", "Overdue 做出决定前已被商城任务关闭：{} 个。";
+    w_delays: "Time after the deadline: p50 {}, p99 {}, at most {}.", "截止后的时间：p50 {}，p99 {}，最长 {}。";
+    w_differs: "Where do the two differ?", "两者有何不同？";
+    w_never_closed: "Never closed by your job: {}", "商城任务从未关闭：{} 个";
+    w_closed_although_paid: "Closed by your job although the customer had paid: {}", "顾客已支付却被商城任务关闭：{} 个";
+    w_paid_afterwards: "Paid after Overdue would have closed them: {}", "在 Overdue 将会关闭之后才支付：{} 个";
+    w_missed_payments: "Paid at the gateway and still pending in your shop: {}", "网关已收款但商城仍待支付：{} 个";
+    w_without_timeout: "Due without a message: {}", "到期时没有消息：{} 个";
+    w_would_park: "Would be parked, or need an operator: {}", "将被搁置或需要人工处理：{} 个";
+    w_unanswered: "Without a usable answer from the gateway: {}", "网关没有可用的答复：{} 个";
+    w_undecided: "Without a decision: {}", "尚无决定：{} 个";
+    w_in_shop: "In your shop", "商城中的状态";
+    w_details: "Payment or problem", "支付或问题";
+    w_late_by: "{} after the deadline", "截止后 {}";
+    w_stock: "Would the stock be right?", "库存是否正确？";
+    w_row: "Row", "行";
+    w_column: "Column", "列";
+    w_change: "Change by a close", "关闭带来的变化";
+    w_no_items: "The sampled orders have no items.", "抽样订单没有商品。";
+    w_no_sample: "No order is pending, so there is no sample.", "没有待支付订单，因此没有样本。";
+    w_stock_in_service: "Your service changes the stock. Test it with `overdue book verify`.", "库存由你的服务更改，请用 `overdue book verify` 测试。";
+    w_sample_failed: "No close could be tried. The findings below give the reason.", "无法试关订单，原因见下方。";
+    w_switch: "Overdue orders at the switch", "切换时的逾期订单";
+    w_switch_now: "Due in the last hour, would close at once: {}. Older, would wait for `overdue order close-old`: {}.", "最近一小时内到期、将立即关闭：{} 个。更早到期、将等待 `overdue order close-old`：{} 个。";
+    w_switched: "Due in the hour before, closed at once: {}. Older, waited for `overdue order close-old`: {}.", "切换前一小时内到期、已立即关闭：{} 个。更早到期、等待 `overdue order close-old`：{} 个。";
+    w_own_timeout: "To turn off your own timeout: {}", "关闭商城自带超时的方法：{}";
+    w_stops: "What would stop it?", "有哪些障碍？";
+    w_nothing_against: "Nothing speaks against switching over.", "可以切换，没有发现障碍。";
+    w_against: "These findings speak against switching over.", "以下问题不利于切换。";
 }

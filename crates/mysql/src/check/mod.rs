@@ -35,6 +35,15 @@ const LOCK_WAIT_S: u32 = 1;
 /// [`ShopError`] if the database cannot be reached.
 pub async fn check(file: &ShopFile, url: &ShopUrl, ids: &[OrderId], gateways: &[String]) -> Result<Report, ShopError> {
     let connections = Connections::new(url.clone(), None, file.time_zone.as_deref(), LOCK_WAIT_S);
+    check_over(&connections, file, ids, gateways).await
+}
+
+async fn check_over(
+    connections: &Connections,
+    file: &ShopFile,
+    ids: &[OrderId],
+    gateways: &[String],
+) -> Result<Report, ShopError> {
     let report = Report { own_timeout: file.own_timeout.clone(), ..Report::default() };
     let mut check = Check { file, gateways, report, lines_with_rows: BTreeSet::new() };
     connections.call(async |connection| check.run(connection, ids).await).await?;
@@ -42,6 +51,14 @@ pub async fn check(file: &ShopFile, url: &ShopUrl, ids: &[OrderId], gateways: &[
 }
 
 impl ShopDatabase {
+    /// Tests the file as [`check()`] does, with orders of its own choice.
+    ///
+    /// # Errors
+    /// [`ShopError`] if the database cannot be reached.
+    pub async fn try_closes(&self, gateways: &[String]) -> Result<Report, ShopError> {
+        check_over(&self.connections, &self.file, &[], gateways).await
+    }
+
     /// Examines the statements of the file without running them: columns, tables and rights may have changed.
     ///
     /// # Errors

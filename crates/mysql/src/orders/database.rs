@@ -73,6 +73,12 @@ impl ShopDatabase {
         if table.contains('.') { table } else { format!("{}.{table}", self.database) }
     }
 
+    /// Returns the file's advice on how to turn off the shop's own timeout.
+    #[must_use]
+    pub fn own_timeout(&self) -> Option<&str> {
+        self.file.own_timeout.as_deref()
+    }
+
     /// Returns true if the file has a query for trades at gateways.
     #[must_use]
     pub fn has_trades(&self) -> bool {

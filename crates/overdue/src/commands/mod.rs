@@ -20,4 +20,5 @@ pub(crate) mod stock;
 pub(crate) mod timer;
 pub(crate) mod topology;
 pub(crate) mod vectors;
+pub(crate) mod watch;
 pub(crate) mod webhook;

@@ -1,4 +1,6 @@
+use book::{Mode, WATCHING};
 use clap::Subcommand;
+use database::Purpose;
 
 use crate::failure::Failure;
 use crate::order_location::are_elsewhere;
@@ -25,6 +27,10 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
     let mut connection = servers::migrated_database(&database).await?;
     if are_elsewhere(&database).await? {
         return Err(Failure::settings("the shop stores the orders and their stock: change the stock there".to_owned()));
+    }
+    // The guard of the watch does not stand under a view.
+    if Mode::of(&servers::client(&database, 1, Purpose::Shop)?).await? == Mode::Watching {
+        return Err(Failure::negative(WATCHING.to_owned()));
     }
     let stock = shop::add_stock(&mut connection, &sku, quantity).await?;
     print(format_args!("{sku}: {} available, {} reserved", stock.available, stock.reserved));

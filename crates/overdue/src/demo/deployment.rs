@@ -11,11 +11,13 @@ use tokio_util::sync::CancellationToken;
 use super::args::Args;
 use super::customer_mix;
 use super::gateway::DemoGateway;
+use crate::doctor::Scope;
 use crate::failure::Failure;
 use crate::output::print;
 use crate::run::{REPORT_EVERY, Roles, SHUTDOWN_TIMEOUT, watch_signals};
 use crate::settings::{
-    DatabaseSettings, HttpSettings, LaneSettings, Role, RoleSettings, ShopSettings, TimerSettings, WebhookSettings,
+    DatabaseSettings, HttpSettings, LaneSettings, ModeSettings, Role, RoleSettings, ShopSettings, TimerSettings,
+    WebhookSettings,
 };
 use crate::{ownership, servers};
 
@@ -25,6 +27,8 @@ pub(super) struct Deployment {
     shutdown: CancellationToken,
     /// Cancelled by the first signal, which stops the arrival of customers.
     pub(super) closing: CancellationToken,
+    /// Settings with which the deployment is examined.
+    pub(super) scope: Scope,
 }
 
 /// Roles that run in the demo: all except the HTTP API.
@@ -58,6 +62,7 @@ impl Deployment {
         let settings = RoleSettings {
             database: args.database.clone(),
             broker: args.broker.clone(),
+            mode: ModeSettings { watch: args.watch },
             tuning,
             gateways,
             shop,
@@ -81,8 +86,12 @@ impl Deployment {
         if let Some(address) = roles.address {
             print(format_args!("Console: http://{address}/console (until the demo ends)"));
         }
-        print("Customers place orders. Some pay, some cancel, and Overdue closes the other orders.");
-        Ok(Self { roles, shutdown, closing })
+        print(match args.watch {
+            false => "Customers place orders. Some pay, some cancel, and Overdue closes the other orders.",
+            true => "Customers place orders. The shop's own job closes unpaid ones, and Overdue only watches.",
+        });
+        let scope = Scope::of(&settings, &lane_settings, &args.management);
+        Ok(Self { roles, shutdown, closing, scope })
     }
 
     /// Stops the roles after they have finished their work.

@@ -21,8 +21,8 @@ use crate::output::print;
 
 pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     let report = match args.shop {
-        None => overdue_tables::play(args).await?,
-        Some(KnownShop::Mall) => mall::play(args).await?,
+        None if !args.watch => overdue_tables::play(args).await?,
+        None | Some(KnownShop::Mall) => mall::play(args).await?,
     };
     report.lines.iter().for_each(print);
     match report.faults {

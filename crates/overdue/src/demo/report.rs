@@ -4,7 +4,7 @@ use book::{Audit, Check};
 
 /// Report at the end of the demo.
 pub(super) struct Report {
-    /// Summary of at most twenty lines.
+    /// Summary of at most twenty lines, or the report of a watch.
     pub(super) lines: Vec<String>,
     /// Sentence for each fault.
     pub(super) faults: Vec<String>,

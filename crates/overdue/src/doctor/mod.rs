@@ -9,6 +9,7 @@ mod shop;
 use std::time::Instant;
 
 use ::database::Purpose;
+use book::Flaw;
 use broker::RefusedEvents;
 use futures_util::FutureExt;
 use serde::Serialize;
@@ -24,7 +25,8 @@ use crate::output::{print, print_json, print_to_stderr};
 use crate::ownership::{OTHERS_CONSUME, Ownership, others_consume, ownership, refusal};
 use crate::servers;
 use crate::settings::{
-    BrokerSettings, DatabaseSettings, GatewaySettings, LaneSettings, ManagementSettings, ShopSettings, WebhookSettings,
+    BrokerSettings, DatabaseSettings, GatewaySettings, LaneSettings, ManagementSettings, RoleSettings, ShopSettings,
+    WebhookSettings,
 };
 
 #[derive(Debug, clap::Args)]
@@ -63,6 +65,22 @@ pub(crate) struct Report {
     notes: Vec<Finding>,
     /// Checks that were impossible, with the reason.
     unchecked: Vec<String>,
+}
+
+impl Scope {
+    /// Returns the deployment as a process with these settings knows it.
+    pub(crate) fn of(settings: &RoleSettings, lanes: &LaneSettings, management: &ManagementSettings) -> Self {
+        let RoleSettings { database, broker, webhooks, gateways, shop, .. } = settings.clone();
+        Self { database, broker, lanes: lanes.clone(), webhooks, management: management.clone(), gateways, shop }
+    }
+}
+
+impl Report {
+    /// Returns the faults, shortened for people.
+    pub(crate) fn into_flaws(self) -> Vec<Flaw> {
+        let flaw = |Finding { object, problem, advice }| Flaw { object, problem, advice };
+        Finding::summarize(&self.findings).into_iter().map(flaw).collect()
+    }
 }
 
 /// Examines the whole deployment. A server that cannot be reached is a finding. The broker is skipped if its URL is not

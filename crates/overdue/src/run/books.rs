@@ -1,5 +1,6 @@
-use book::Timers;
+use book::{Mode, Timers};
 use database::{Client, Purpose};
+use watch::WatchingBook;
 use worker::{PipelineSettings, SharedBook, SharedTimers};
 
 use super::context::Context;
@@ -27,7 +28,7 @@ impl Books {
             return Ok(None);
         }
         let client = client(context, connections, "worker")?;
-        let orders = SharedBook::new(context.orders.book(&client));
+        let orders = SharedBook::new(context.book(&client, WatchingBook::for_messages));
         let timers = new_timers(context, Timers::new(client.clone()));
         Ok(Some(Self { client, orders, timers }))
     }
@@ -36,7 +37,7 @@ impl Books {
     /// theirs. Failures that one role finds are known to both.
     pub(super) fn of_api(context: &mut Context<'_>, worker: Option<&Self>) -> Result<Self, Failure> {
         let client = client(context, REQUEST_CONNECTIONS, "passive")?;
-        let (orders, timers) = (context.orders.book(&client), Timers::new(client.clone()));
+        let (orders, timers) = (context.book(&client, WatchingBook::new), Timers::new(client.clone()));
         let (orders, timers) = match worker {
             Some(worker) => (worker.orders.through(orders), worker.timers.through(timers)),
             None => (SharedBook::new(orders), new_timers(context, timers)),
@@ -59,8 +60,10 @@ fn worker_connections(context: &Context<'_>) -> usize {
         [pipelines, gateway_pipelines, timer_pipelines].map(|count| count.max(shards) + shards).iter().sum();
     // The three parts of the search for orders in tables of the shop need one each.
     let search = if matches!(context.orders, OrderLocation::ShopTables(..)) { 3 } else { 0 };
+    // So do the lists and the readings of a watch.
+    let watch = if context.mode() == Mode::Watching { 2 } else { 0 };
     // Refunds, parked messages and commands need one each. The sweep queries gateways beside its rounds.
-    let needs = [(Role::Worker, pipelines + 3), (Role::Sweep, 2 + search)];
+    let needs = [(Role::Worker, pipelines + 3), (Role::Sweep, 2 + search + watch)];
     needs.iter().filter(|(role, _)| context.runs(*role)).map(|(_, count)| count).sum()
 }
 

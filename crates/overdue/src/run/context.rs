@@ -1,8 +1,12 @@
+use std::sync::Arc;
+
+use book::{Mode, OrderBook};
 use broker::{Broker, BrokerRole, Topology};
 use console::Access;
-use database::SqlxPool;
+use database::{Client, SqlxPool};
 use order::Lanes;
 use tokio_util::sync::CancellationToken;
+use watch::{OrderReader, WatchingBook};
 use webhook::Endpoint;
 use worker::Gateways;
 
@@ -11,7 +15,7 @@ use super::requirements::{BrokerRequirements, DatabaseRequirements, check_server
 use super::samples::Samples;
 use super::server_wait::respond_during;
 use crate::failure::Failure;
-use crate::gateways::gateways;
+use crate::gateways::gateways_in;
 use crate::order_location::OrderLocation;
 use crate::servers;
 use crate::settings::{HttpSettings, LaneSettings, Role, RoleSettings, WebhookSettings, topology};
@@ -65,7 +69,8 @@ impl<'a> Context<'a> {
         let mut roles: Vec<Role> =
             Role::ALL.into_iter().filter(|role| is_wanted(*role, only, settings, http)).collect();
         // Invalid settings are reported before anything is connected to.
-        let gateways = if settles(&roles) { gateways(&settings.gateways)? } else { Gateways::none() };
+        let gateways =
+            if settles(&roles) { gateways_in(settings.mode.mode(), &settings.gateways)? } else { Gateways::none() };
         let orders = OrderLocation::of(&settings.shop)?;
         let endpoints = if roles.contains(&Role::Webhooks) { endpoints(&settings.webhooks)? } else { Vec::new() };
         let served = serve(&roles, http, only.contains(&Role::Console), &settings.webhooks, &lanes).await?;
@@ -123,6 +128,18 @@ impl<'a> Context<'a> {
             shutdown: shutdown.clone(),
         };
         Ok((context, served))
+    }
+
+    pub(super) fn mode(&self) -> Mode {
+        self.settings.mode.mode()
+    }
+
+    /// Returns the order book for the mode of this process. `watching` makes that of a watch.
+    pub(super) fn book(&self, client: &Client, watching: fn(OrderReader) -> WatchingBook) -> Arc<dyn OrderBook> {
+        match self.mode() {
+            Mode::Closing => self.orders.book(client),
+            Mode::Watching => Arc::new(watching(self.orders.reader(client))),
+        }
     }
 
     pub(super) fn runs(&self, role: Role) -> bool {

@@ -1,5 +1,6 @@
 //! Metrics of the roles of a process, as Prometheus, heartbeats and the log show them.
 
+use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Registry;
 use relay::RelayMetrics;
 use webhook::WebhookMetrics;
@@ -12,11 +13,15 @@ pub(super) struct RoleMetrics {
     /// Counts what worker, sweep and API settle together.
     pub(super) worker: Option<WorkerMetrics>,
     pub(super) webhooks: Option<WebhookMetrics>,
+    /// True if the counters of the worker show what it would do.
+    pub(super) is_watching: bool,
 }
 
 impl RoleMetrics {
     /// Adds all metrics to those that Prometheus reads.
     pub(super) fn register(&self, registry: &mut Registry) {
+        let help = "1 if Overdue only watches; its counters of orders then show what it would do";
+        registry.register("watching", help, ConstGauge::new(i64::from(self.is_watching)));
         if let Some(worker) = &self.worker {
             worker.register(registry);
         }
@@ -57,7 +62,8 @@ impl RoleMetrics {
 
     /// Returns one line for the log about all that relay and worker have done since the start.
     pub(super) fn summary(&self) -> String {
-        let parts = [self.relay.as_ref().map(relay_line), self.worker.as_ref().map(worker_line)];
+        let watching = self.is_watching.then(|| "only watching, so no order was changed".to_owned());
+        let parts = [watching, self.relay.as_ref().map(relay_line), self.worker.as_ref().map(worker_line)];
         parts.into_iter().flatten().collect::<Vec<String>>().join("; ")
     }
 }

@@ -6,6 +6,7 @@ mod context;
 mod heartbeat;
 mod http;
 mod metrics;
+mod mode;
 mod port;
 mod requirements;
 mod roles;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use book::ServiceKind;
+use book::{Mode, ServiceKind};
 use broker::{Broker, Topology};
 use database::{Purpose, SqlxPool};
 use relay::Relay;
@@ -11,6 +11,7 @@ use tokio_util::sync::CancellationToken;
 use webhook::Endpoint;
 use worker::Gateways;
 
+use super::mode;
 use super::server_wait::retry_during_outage;
 use crate::copied_database::register_services;
 use crate::failure::Failure;
@@ -59,10 +60,17 @@ pub(super) async fn check_servers(
 ) -> Result<(SqlxPool, Option<BrokerRequirements>), Failure> {
     let show = |failure: &Failure| drop(reason.send_replace(failure.to_string()));
     let relay_pool = retry_during_outage(shutdown, || database.connect(), show).await?;
-    let Some(broker) = broker else { return Ok((relay_pool, None)) };
-    reason.send_replace("the process is starting, and the broker has not responded yet".to_owned());
-    let is_checked = broker.are_met_soon(shutdown).await?;
-    Ok((relay_pool, (!is_checked).then_some(broker)))
+    let mut unchecked = None;
+    if let Some(broker) = broker {
+        reason.send_replace("the process is starting, and the broker has not responded yet".to_owned());
+        unchecked = (!broker.are_met_soon(shutdown).await?).then_some(broker);
+    }
+    // A watch ends only for a process that meets all requirements.
+    if database.settings.mode.mode() == Mode::Closing {
+        let client = servers::client(&database.settings.database, 1, Purpose::Shop)?;
+        retry_during_outage(shutdown, || mode::enter(&client, Mode::Closing), show).await?;
+    }
+    Ok((relay_pool, unchecked))
 }
 
 impl DatabaseRequirements<'_> {
@@ -72,6 +80,11 @@ impl DatabaseRequirements<'_> {
         let database = &self.settings.database;
         let relay_pool = servers::migrated_pool(database, Relay::CONNECTIONS, Purpose::Relay).await?;
         let client = servers::client(database, 1, Purpose::Shop)?;
+        match self.settings.mode.mode() {
+            // A watch begins first, so that the following registrations change no order either.
+            Mode::Watching => mode::enter(&client, Mode::Watching).await?,
+            Mode::Closing => mode::refuse_other_mode(&client, Mode::Closing).await?,
+        }
         let settles = settles(self.roles);
         if settles || self.roles.contains(&Role::Console) {
             self.orders.agree(&client, settles).await?;

@@ -5,7 +5,9 @@ use relay::RelaySettings;
 use worker::{PipelineSettings, SweepSettings};
 
 use super::duration::{HumanDuration, duration, positive_up_to_a_day, up_to_a_day};
-use super::{BrokerSettings, DatabaseSettings, GatewaySettings, ShopSettings, TimerSettings, WebhookSettings};
+use super::{
+    BrokerSettings, DatabaseSettings, GatewaySettings, ModeSettings, ShopSettings, TimerSettings, WebhookSettings,
+};
 use crate::failure::Failure;
 
 /// Settings of the roles.
@@ -15,6 +17,8 @@ pub(crate) struct RoleSettings {
     pub(crate) database: DatabaseSettings,
     #[command(flatten)]
     pub(crate) broker: BrokerSettings,
+    #[command(flatten)]
+    pub(crate) mode: ModeSettings,
     #[command(flatten)]
     pub(crate) tuning: Tuning,
     #[command(flatten)]
@@ -123,6 +127,7 @@ impl RoleSettings {
             confirm_timeout: self.broker.confirm_timeout(),
             lease: self.tuning.claim_lease.map_or(defaults.lease, |lease| lease.0),
             answer_timeout: answer_timeout(self.database.statement_timeout.0),
+            is_watching: self.mode.watch,
             ..defaults
         }
     }

@@ -1,12 +1,13 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use book::{BegunCloses, BookError, OrderBook as _, RemoteOrder, RemotePayment, ShopSearch};
+use book::{BegunCloses, BookError, OrderBook as _, RemoteOrder, RemotePayment, ShopSearch, WatchLog};
 use mysql::{FoundOrder, FoundOrders, OrderTerms, ShopDatabase};
 use order::{Deadline, Money, OrderId, OrderStatus, Prepay};
 use time::OffsetDateTime;
 
 use crate::RemoteBook;
+use crate::tables::pending_order;
 
 /// Records orders that the search has found.
 pub(super) struct Intake {
@@ -14,6 +15,8 @@ pub(super) struct Intake {
     pub(super) book: RemoteBook,
     pub(super) record: ShopSearch,
     pub(super) closes: BegunCloses,
+    /// Record of the watch, and the earliest deadline of its timeouts. `None` means that the deployment closes orders.
+    pub(super) watch: Option<(WatchLog, OffsetDateTime)>,
 }
 
 /// Maximum number of orders that are loaded at a time.
@@ -31,6 +34,14 @@ impl Intake {
         old_before: Option<OffsetDateTime>,
         position: Option<&str>,
     ) -> Result<i64, BookError> {
+        if let Some((log, arm_from)) = &self.watch {
+            let waiting: Vec<_> = waiting.into_iter().map(pending_order).collect();
+            log.record_found(&waiting, &ended, Some(*arm_from)).await?;
+            if position.is_some() {
+                self.record.record(&[], position).await?;
+            }
+            return Ok(0);
+        }
         let known = match waiting.len() + ended.len() {
             0 => HashMap::new(),
             _ => self.record.known(&waiting.iter().map(|order| &order.id).chain(&ended).collect::<Vec<_>>()).await?,

@@ -13,9 +13,11 @@ mod table_reading;
 use std::sync::Arc;
 use std::time::Duration;
 
-use book::{BegunCloses, BookError, ShopSearch};
+use book::{BegunCloses, BookError, ShopSearch, WatchLog};
 use database::Client;
+use futures_util::future::OptionFuture;
 use mysql::ShopDatabase;
+use time::OffsetDateTime;
 use trace::Throttle;
 
 use self::intake::Intake;
@@ -46,13 +48,22 @@ impl OrderSearch {
         let shop = ShopTables::new(Arc::clone(&database), client.clone());
         let book = RemoteBook::new(Arc::new(shop), book::RemoteOrderTable::new(client.clone()));
         let (record, closes) = (ShopSearch::new(client.clone()), BegunCloses::new(client.clone()));
-        let intake = Intake { database, book, record, closes };
+        let intake = Intake { database, book, record, closes, watch: None };
         Self { intake, is_leader: Box::new(is_leader), warnings: Throttle::default() }
+    }
+
+    /// Has the orders recorded for the watch instead. Those that are due at `arm_from` or later get a timeout.
+    #[must_use]
+    pub fn watching(mut self, log: WatchLog, arm_from: OffsetDateTime) -> Self {
+        self.intake.watch = Some((log, arm_from));
+        self
     }
 
     /// Searches until the future is dropped.
     pub async fn run(self) {
-        tokio::join!(self.find_new_orders(), self.read_table(), self.check_pending_orders());
+        // The watch reads its orders again by itself.
+        let check = OptionFuture::from(self.intake.watch.is_none().then(|| self.check_pending_orders()));
+        tokio::join!(self.find_new_orders(), self.read_table(), check);
     }
 
     /// Waits until this process leads.

@@ -29,7 +29,7 @@ impl OrderSearch {
                         tracing::warn!(
                             orders = old,
                             advice,
-                            "orders were overdue before Overdue first ran, and stay open"
+                            "orders were overdue before Overdue first ran or switched over, and stay open"
                         );
                     }
                     rest_factor = REST_FACTOR;
@@ -56,6 +56,9 @@ impl OrderSearch {
             tokio::time::sleep(rest).await;
         }
         self.intake.record.record_old(old).await?;
+        if let Some((log, _)) = &self.intake.watch {
+            log.record_listed().await?;
+        }
         Ok(old)
     }
 

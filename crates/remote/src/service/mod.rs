@@ -12,7 +12,7 @@ mod verify;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use book::{Actor, BookError, CloseRequest, OverduePage, PageCursor, PageRequest, Payment, TradeNote};
+use book::{Actor, BookError, CloseRequest, OverduePage, PageCursor, PageRequest, Payment, PendingOrder, TradeNote};
 use order::OrderId;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
@@ -29,6 +29,32 @@ impl ShopService {
     async fn settled(&self, items: Vec<Item>) -> Result<Settled, BookError> {
         let (now, verdicts, fault) = self.settle(items).await?;
         Ok(Settled { now, verdicts, whole: fault.map_or(Ok(()), |fault| Err(fault.into())) })
+    }
+
+    /// Returns a page of pending orders that are due before this time, and the start of the next page. `None` means that
+    /// the service offers no such pages.
+    async fn page(
+        &self,
+        before: OffsetDateTime,
+        after: Option<&PageCursor>,
+        orders_max: usize,
+    ) -> Result<Option<(Vec<Value>, Option<PageCursor>)>, BookError> {
+        let described: Described = self.described().await?;
+        if !described.offers(Feature::Overdue) {
+            return Ok(None);
+        }
+        let limit = orders_max.min(described.items_max.clamp(1, ITEMS_MAX));
+        let mut request = json!({ "before": text(before), "limit": limit });
+        if let Some(after) = after {
+            request["after"] = json!({ "payment_deadline": after.deadline, "id": after.id });
+        }
+        let answer = self.overdue_orders(&request).await?;
+        // A service may return fewer orders than requested, so only an empty page is the last one. Invalid items are
+        // skipped.
+        let last = answer.items.iter().rev().find_map(|item| OverdueItem::deserialize(item).ok());
+        let next = last.map(|last| PageCursor { deadline: last.payment_deadline, id: last.id });
+        // A page that ends where it began would cause an endless loop.
+        Ok(Some((answer.items, next.filter(|next| Some(next) != after))))
     }
 }
 
@@ -73,24 +99,31 @@ impl Shop for ShopService {
     }
 
     async fn overdue(&self, page: &PageRequest) -> Result<Option<OverduePage>, BookError> {
-        let described: Described = self.described().await?;
-        if !described.offers(Feature::Overdue) {
+        let before = self.described().await?.clock - page.grace;
+        let Some((items, next)) = self.page(before, page.after.as_ref(), page.orders_max).await? else {
             return Ok(None);
-        }
-        let limit = page.orders_max.min(described.items_max.clamp(1, ITEMS_MAX));
-        let mut request = json!({ "before": text(described.clock - page.grace), "limit": limit });
-        if let Some(after) = &page.after {
-            request["after"] = json!({ "payment_deadline": after.deadline, "id": after.id });
-        }
-        let answer = self.overdue_orders(&request).await?;
-        // A service may return fewer orders than requested, so only an empty page is the last one. Invalid items are
-        // skipped.
-        let last = answer.items.iter().rev().find_map(|item| OverdueItem::deserialize(item).ok());
-        let next = last.map(|last| PageCursor { deadline: last.payment_deadline, id: last.id });
-        // A page that ends where it began would cause an endless loop.
-        let next = next.filter(|next| Some(next) != page.after.as_ref());
-        // Overdue cannot settle orders with invalid IDs.
-        let ids = answer.items.iter().filter_map(|item| OrderId::new(item["id"].as_str()?).ok()).collect();
-        Ok(Some(OverduePage { ids, next }))
+        };
+        Ok(Some(OverduePage { ids: items.iter().filter_map(id_of).collect(), next }))
     }
+
+    /// Requests the orders that are due within a year, which are all that a shop has in practice.
+    async fn pending(&self) -> Result<Option<Vec<PendingOrder>>, BookError> {
+        let before = self.described().await?.clock + time::Duration::days(366);
+        let (mut orders, mut after) = (Vec::new(), None);
+        loop {
+            let Some((items, next)) = self.page(before, after.as_ref(), ITEMS_MAX).await? else { return Ok(None) };
+            orders.extend(items.iter().filter_map(|item| {
+                Some(PendingOrder { id: id_of(item)?, deadline: item["payment_deadline"].as_str()?.parse().ok()? })
+            }));
+            after = next;
+            if after.is_none() {
+                return Ok(Some(orders));
+            }
+        }
+    }
+}
+
+/// Returns the ID of an item. Overdue cannot settle orders with invalid IDs.
+fn id_of(item: &Value) -> Option<OrderId> {
+    OrderId::new(item["id"].as_str()?).ok()
 }

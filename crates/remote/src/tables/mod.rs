@@ -8,12 +8,12 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use book::{
-    Actor, BookError, CloseRequest, OrderBook as _, OverduePage, PageRequest, Payment, RemoteOrderTable, RemotePayment,
-    Revision, ServerTime, ShopSearch, registered_gateways,
+    Actor, BookError, CloseRequest, OrderBook as _, OverduePage, PageRequest, Payment, PendingOrder, RemoteOrderTable,
+    RemotePayment, Revision, ServerTime, ShopSearch, registered_gateways,
 };
 use database::Client;
-use mysql::{CloseResult, LoadedShopOrder, ShopDatabase, ShopError, ShopFault, ShopOrder};
-use order::{OrderId, OrderStatus, Prepay};
+use mysql::{CloseResult, FoundOrder, LoadedShopOrder, ShopDatabase, ShopError, ShopFault, ShopOrder, TablePart};
+use order::{Deadline, OrderId, OrderStatus, Prepay};
 use time::OffsetDateTime;
 
 use self::read_ahead::ReadAhead;
@@ -129,6 +129,16 @@ impl Shop for ShopTables {
         self.table.book().overdue(page).await
     }
 
+    async fn pending(&self) -> Result<Option<Vec<PendingOrder>>, BookError> {
+        let (mut orders, mut previous) = (Vec::new(), None::<TablePart>);
+        while previous.as_ref().is_none_or(|part| !part.is_last()) {
+            let mut part = self.database.waiting_after(previous.as_ref()).await.map_err(book_error)?;
+            orders.extend(part.orders.drain(..).map(pending_order));
+            previous = Some(part);
+        }
+        Ok(Some(orders))
+    }
+
     async fn ready(&self) -> Result<OffsetDateTime, BookError> {
         self.database.ready().await.map_err(book_error)
     }
@@ -160,6 +170,11 @@ fn reported(order: ShopOrder, gateways: &HashSet<String>) -> ReportedOrder {
         created_at: Some(order.created_at),
         payments,
     }
+}
+
+/// Returns an order that waits. If its row has a mistake, it is due at once, so that an operator sees the mistake.
+pub(crate) fn pending_order(FoundOrder { id, terms }: FoundOrder) -> PendingOrder {
+    PendingOrder { id, deadline: terms.map_or_else(|| Deadline::at(OffsetDateTime::now_utc()), |terms| terms.deadline) }
 }
 
 pub(crate) fn book_error(error: ShopError) -> BookError {

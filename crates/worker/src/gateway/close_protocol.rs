@@ -94,6 +94,11 @@ async fn take_steps(
                 next_step(payment, &client.rules, &answer, time.now())
             }
             Step::Close if !closes => return Ok(Verdict::Later { at: time.now(), why: RetryReason::TooEarly }),
+            Step::Close if client.settings.is_watching => {
+                let step = format!("close {trade_no}: not sent, because Overdue only watches");
+                client.log_step(OrderStep::GatewayQueried, order, &step);
+                return Ok(Verdict::Unpaid);
+            }
             Step::Close => {
                 let outcome = client.call(CallKind::Close, about, client.gateway.close(&trade_no)).await;
                 log_step(client, order, &format!("close {trade_no}"), &outcome, describe_close);

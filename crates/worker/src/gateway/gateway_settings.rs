@@ -30,6 +30,8 @@ pub struct GatewaySettings {
     pub refund_age_max: Duration,
     /// Delay after which a trade that the gateway did not find when its order was closed is queried once more.
     pub look_again_after: Duration,
+    /// True if trades are only queried. An unpaid one then counts as closed, and stays open at its gateway.
+    pub is_watching: bool,
 }
 
 impl Default for GatewaySettings {
@@ -46,6 +48,7 @@ impl Default for GatewaySettings {
             unavailable_delay: Duration::from_secs(30),
             refund_age_max: Duration::from_hours(24),
             look_again_after: Duration::from_secs(900),
+            is_watching: false,
         }
     }
 }

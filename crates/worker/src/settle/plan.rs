@@ -4,7 +4,7 @@ mod trade_rules;
 
 use std::time::Duration;
 
-use book::{CloseRequest, ItemReply, LoadedOrder, Payment, TradeNote, UnmatchedPayment};
+use book::{CloseRequest, Hold, ItemReply, LoadedOrder, Payment, TradeNote, UnmatchedPayment};
 use order::{
     Attempts, Deadline, Decision, Heard, OrderId, OrderStatus, ParkReason, PaymentFacts, Retry, RetryReason, Verdict,
     decide,
@@ -109,8 +109,8 @@ impl PlanRules {
         plan: &mut Plan,
     ) {
         let id = order.id;
-        // An order that was overdue before the first start of Overdue waits for its message or for an operator.
-        if !self.source.is_queue() && loaded.is_some_and(|loaded| loaded.is_held) {
+        let is_held = |hold| hold == Hold::Switch || !self.source.is_queue();
+        if loaded.and_then(|loaded| loaded.hold).is_some_and(is_held) {
             plan.end(id, Outcome::Unchanged);
             return;
         }

@@ -111,6 +111,7 @@ impl Settler {
             }
             self.record_notes(&notes, retry_until).await?;
         }
+        self.record_obstacles(&progress.batch.settled, retry_until).await?;
         self.learn(&progress.batch);
         self.log_outcomes(&progress.batch);
         self.metrics.count(progress.batch.settled.outcomes.values());
@@ -292,6 +293,16 @@ impl Settler {
         let record = || self.book.book.record_trade_notes(notes);
         if let Err(error) = retry_until.retry(PROBLEM, is_about_orders, record).await? {
             // Without the notes, the gateways are queried again. Nothing else is lost.
+            tracing::error!(%error, "{PROBLEM}");
+        }
+        Ok(())
+    }
+
+    async fn record_obstacles(&self, settled: &BatchOutcome, retry_until: &RetryUntil) -> Result<(), Interrupted> {
+        const PROBLEM: &str = "the reasons why orders stay open cannot be recorded";
+        let obstacles = settled.obstacles();
+        let record = || self.book.book.record_obstacles(&obstacles);
+        if let Err(error) = retry_until.retry(PROBLEM, is_about_orders, record).await? {
             tracing::error!(%error, "{PROBLEM}");
         }
         Ok(())

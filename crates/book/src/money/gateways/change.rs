@@ -6,6 +6,7 @@ use tokio_postgres::types::ToSql;
 use super::NONE;
 use crate::BookError;
 use crate::sql::{is_connection_error, query_value};
+use crate::watch::UNGUARDED;
 
 /// Trades at a gateway that customers may still pay, or whose refund is under way.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -127,7 +128,12 @@ pub async fn give_up_gateway(client: &Client, name: &str) -> Result<String, Book
 /// # Errors
 /// [`BookError`] if the database cannot be queried.
 pub async fn disown_gateway(client: &Client, name: &str) -> Result<(), BookError> {
-    let disown = client
-        .within(is_connection_error, async |client| client.execute("select overdue_disown_trades($1)", &[&name]).await);
-    Ok(disown.await.map(drop)?)
+    let disown = client.within(is_connection_error, async |client| {
+        let transaction = client.transaction().await?;
+        // The copy of a database that watches may begin to close at any time.
+        transaction.batch_execute(UNGUARDED).await?;
+        transaction.execute("select overdue_disown_trades($1)", &[&name]).await?;
+        transaction.commit().await
+    });
+    Ok(disown.await?)
 }

@@ -11,11 +11,19 @@ pub struct LoadedOrder {
     pub facts: OrderFacts,
     /// Version of the order, which a [`CloseRequest`] must repeat.
     pub revision: Option<Revision>,
-    /// True if the order was overdue before Overdue first ran here. Only a message closes it until an operator decides
-    /// how to close such orders.
-    pub is_held: bool,
+    /// Reason why the order stays open until an operator decides how to close old orders, if there is one.
+    pub hold: Option<Hold>,
     /// Trades of the order that are on record.
     pub trades: Vec<RecordedTrade>,
+}
+
+/// Reason why an old order stays open.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Hold {
+    /// The order was overdue before Overdue first ran here. A message closes it nevertheless.
+    FirstStart,
+    /// The order was long overdue at the switch from watching. Messages from the time of the watch do not close it.
+    Switch,
 }
 
 /// Trade at a gateway that is on record.

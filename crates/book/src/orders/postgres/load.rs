@@ -6,7 +6,7 @@ use tokio_postgres::Row;
 use trace::causes;
 
 use crate::sql::{DatabaseClock, is_connection_error};
-use crate::{BookResult, ItemReply, LoadedOrder, RecordedTrade, Reply};
+use crate::{BookResult, Hold, ItemReply, LoadedOrder, RecordedTrade, Reply};
 
 pub(super) const LOAD: &str = include_str!("load.sql");
 
@@ -62,7 +62,9 @@ fn duplicate_orders(rows: &[Row]) -> Result<HashSet<OrderId>, tokio_postgres::Er
 
 /// Returns the order of a row with the row's payment.
 fn order_item(row: &Row) -> Result<ItemReply<LoadedOrder>, tokio_postgres::Error> {
-    let (is_held, trades) = (row.try_get("is_held")?, recorded_trade(row)?.into_iter().collect());
+    let hold = |is_by_switch| if is_by_switch { Hold::Switch } else { Hold::FirstStart };
+    let hold = row.try_get::<_, Option<bool>>("is_held_by_switch")?.map(hold);
+    let trades = recorded_trade(row)?.into_iter().collect();
     let facts = match row.try_get("status")? {
         Some(status) => order_facts(row, status),
         None if row.try_get::<_, Option<bool>>("is_deleted")?.unwrap_or(false) => {
@@ -71,7 +73,7 @@ fn order_item(row: &Row) -> Result<ItemReply<LoadedOrder>, tokio_postgres::Error
         None => return Ok(ItemReply::Unknown),
     };
     Ok(match facts {
-        Ok(facts) => ItemReply::Done(LoadedOrder { facts, revision: None, is_held, trades }),
+        Ok(facts) => ItemReply::Done(LoadedOrder { facts, revision: None, hold, trades }),
         Err(problem) => ItemReply::Refused(problem),
     })
 }

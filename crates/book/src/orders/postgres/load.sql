@@ -3,9 +3,9 @@
 -- ID.
 --
 -- An ID without an order has a null status. `is_deleted` is true if there was such an order: its log outlives it, and
--- so does a payment, which counts once it is older than a transaction may take to commit. `is_held` is true if the
--- order was overdue before Overdue first ran here. `now` is read per row, because the time of the statement is that of
--- its start. Times beyond the years 2000 to 9000, such as infinity, are cut: Rust's clock types cannot hold them.
+-- so does a payment, which counts once it is older than a transaction may take to commit. `is_held_by_switch` is null
+-- unless the order waits for `overdue order close-old`. `now` is read per row, because the time of the statement is that
+-- of its start. Times beyond the years 2000 to 9000, such as infinity, are cut: Rust's clock types cannot hold them.
 select wanted.id,
        case when o.id is not null then coalesce(o.status::text, '') end as status,
        -- An order without a deadline is due in the year 9000.
@@ -40,8 +40,10 @@ select wanted.id,
            or exists (select from order_log l where l.order_id = wanted.id offset 0)
        else false end as is_deleted,
        case when o.payment_deadline < (select held_before from order_book where is_only)
-           then coalesce(o.status::text, '') = 'pending' and not exists (select from order_log l where l.order_id = wanted.id offset 0)
-           else false end as is_held
+           then (select b.switched_at is not null from order_book b
+                 where b.is_only and o.status::text = 'pending' and not exists (
+                     select from order_log l where l.order_id = wanted.id and l.at >= coalesce(b.switched_at, '-infinity') offset 0))
+       end as is_held_by_switch
 from unnest($1::text[]) as wanted (id)
 left join orders o on o.id = wanted.id
 left join payments p on p.order_id = wanted.id

@@ -57,6 +57,28 @@ impl PostgresBook {
         let locks = Arc::new(OrderLocks::new(client.clone(), clock.clone()));
         Self { client, clock, locks, spellings: Arc::default() }
     }
+
+    /// Returns an ID that was loaded before in the spelling that the table of orders uses.
+    #[must_use]
+    pub fn stored_id(&self, id: &OrderId) -> OrderId {
+        self.spellings.stored_id(id)
+    }
+
+    /// Checks that orders can be loaded, and returns the database's time.
+    ///
+    /// # Errors
+    /// As [`OrderBook::ready`].
+    pub async fn ready_to_load(&self) -> Result<ServerTime, BookError> {
+        ready::ready_to_load(&self.client, &self.clock).await
+    }
+
+    /// Returns the reason why this user could not close or pay orders, such as a missing right. Runs no change.
+    ///
+    /// # Errors
+    /// [`BookError`] if the database does not answer.
+    pub async fn closing_problem(&self) -> Result<Option<String>, BookError> {
+        ready::closing_problem(&self.client).await
+    }
 }
 
 /// Returns the statements that run for every order, by name. Tests examine their query plans.

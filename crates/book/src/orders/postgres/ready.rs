@@ -2,11 +2,11 @@ use database::{Client, ServerTime};
 use trace::TraceParent;
 
 use super::load;
-use super::locks::OrderLocks;
+use super::locks::{OrderLocks, arguments};
 use super::payments::{trade_notes, unmatched_payments};
 use super::settle::{close, pay};
 use crate::orders::unfit_columns;
-use crate::sql::DatabaseClock;
+use crate::sql::{DatabaseClock, query_rows};
 use crate::{Actor, BookError};
 
 /// Runs each statement without orders. This finds faults that concern every order, such as a missing right, table or
@@ -22,7 +22,35 @@ pub(super) async fn ready(client: &Client, clock: &DatabaseClock, locks: &OrderL
         unmatched_payments::record(client, &[]).await?;
         clock.query(client).await
     };
-    let problem = match tried.await {
+    as_fault_of_all(client, tried.await).await
+}
+
+/// As [`ready`], but only for the statement that loads orders.
+pub(super) async fn ready_to_load(client: &Client, clock: &DatabaseClock) -> Result<ServerTime, BookError> {
+    let tried = async {
+        load::load(client, clock, &[], None).await?;
+        clock.query(client).await
+    };
+    as_fault_of_all(client, tried.await).await
+}
+
+/// Has the statements that settle orders planned, for which PostgreSQL checks rights and views. Returns its refusal.
+pub(super) async fn closing_problem(client: &Client) -> Result<Option<String>, BookError> {
+    let by = Actor::on_timeout("worker");
+    let statements =
+        [(&close::CLOSE, close::columns(&by, None, false)(&[])), (&pay::PAY, pay::columns(&by, None)(&[]))];
+    for (statement, columns) in statements {
+        match query_rows(client, &format!("explain {}", **statement), &arguments(&columns)).await {
+            Err(BookError::Refused(problem)) => return Ok(Some(problem)),
+            planned => drop(planned?),
+        }
+    }
+    Ok(None)
+}
+
+/// Converts the refusal of a statement without orders, which would be that of every order.
+async fn as_fault_of_all(client: &Client, tried: Result<ServerTime, BookError>) -> Result<ServerTime, BookError> {
+    let problem = match tried {
         Err(BookError::Refused(text)) => text,
         other => return other,
     };

@@ -1,7 +1,7 @@
 //! Changes of the registered gateways. They must leave every trade that a customer can still pay at the account where it
 //! began.
 
-use book::{OpenTrades, Processes, RegisteredGateway};
+use book::{Mode, OpenTrades, Processes, RegisteredGateway};
 use clap::ValueEnum;
 use database::Client;
 
@@ -39,15 +39,10 @@ pub(super) async fn set_default(client: &Client, name: GatewayName, keeps_trades
         if let Some(owner) = previous.foreign_owner(&book::table_places(client).await?) {
             return Err(of_a_copy(&previous.name, &owner));
         }
-        let trades = book::unrecorded_trades(client).await?;
-        if trades.count > 0 && !keeps_trades {
-            return Err(Failure::negative(format!(
-                "customers may have begun to pay these orders at {}, since they are pending and have no row in `payments`: {trades}. `overdue gateway default {name} --keep-trades` records their payments, so that they are still queried there",
-                previous.name
-            )));
+        // During a first watch, no trade depends on Overdue yet.
+        if !book::watch_period(client).await?.is_some_and(|period| period.is_first && period.mode() == Mode::Watching) {
+            keep_default_trades(client, &previous.name, name, keeps_trades).await?;
         }
-        let gateways: Vec<&str> = [&previous.name, name].into_iter().filter(|name| *name != "none").collect();
-        book::record_default_trades(client, &gateways).await?;
     }
     if !book::set_default_gateway(client, name).await? {
         return Err(Failure::negative(format!(
@@ -58,6 +53,21 @@ pub(super) async fn set_default(client: &Client, name: GatewayName, keeps_trades
         "none" => "orders without a row in `payments` are settled by their status".to_owned(),
         name => format!("orders without a row in `payments` are paid at {name}"),
     });
+    Ok(())
+}
+
+/// Records the payments of pending orders at the previous default gateway, if there are none or the operator wants that.
+async fn keep_default_trades(client: &Client, previous: &str, name: &str, is_wanted: bool) -> Result<(), Failure> {
+    let trades = book::unrecorded_trades(client).await?;
+    if trades.count > 0 && !is_wanted {
+        return Err(Failure::negative(format!(
+            "customers may have begun to pay these orders at {previous}, since they are pending and have no row in \
+             `payments`: {trades}. `overdue gateway default {name} --keep-trades` records their payments, so that they \
+             are still queried there"
+        )));
+    }
+    let gateways: Vec<&str> = [previous, name].into_iter().filter(|name| *name != "none").collect();
+    book::record_default_trades(client, &gateways).await?;
     Ok(())
 }
 

@@ -1,3 +1,4 @@
+use book::{Mode, OrderLocation, WATCHING};
 use clap::Args;
 use database::Client;
 
@@ -18,7 +19,7 @@ pub(crate) struct OldStock {
     without_stock: bool,
 }
 
-/// Lets the orders close that were overdue before the first start.
+/// Lets the orders close that were overdue before the first start, or long before the switch from watching.
 pub(super) async fn close_old(database: &DatabaseSettings, stock: &OldStock) -> Result<(), Failure> {
     match release(&migrated_client(database, 1).await?, stock).await? {
         0 => print("no order was overdue before Overdue first ran on this database"),
@@ -28,7 +29,15 @@ pub(super) async fn close_old(database: &DatabaseSettings, stock: &OldStock) -> 
 }
 
 async fn release(client: &Client, stock: &OldStock) -> Result<i64, Failure> {
-    if book::has_orders_in_shop_tables(client).await? {
+    if Mode::of(client).await? == Mode::Watching {
+        return Err(Failure::negative(WATCHING.to_owned()));
+    }
+    let location = book::registered_order_location(client).await?;
+    if location == Some(OrderLocation::ShopService) {
+        // The service decides about the stock.
+        return Ok(book::close_held_orders(client, true).await?);
+    }
+    if matches!(location, Some(OrderLocation::ShopTables(_))) {
         return match stock.without_stock {
             true => Err(Failure::settings(
                 "the shop file defines what a close changes: run the command without --without-stock".to_owned(),

@@ -90,7 +90,8 @@ pub(crate) enum Args {
         #[arg(long, value_parser = operator, value_name = "ROLE:NAME")]
         operator: Option<Operator>,
     },
-    /// Let the sweep close the orders that were overdue before Overdue first ran on this database
+    /// Let the sweep close the orders that were overdue before Overdue first ran on this database, or more than an hour
+    /// before it switched from watching
     CloseOld {
         #[command(flatten)]
         database: DatabaseSettings,

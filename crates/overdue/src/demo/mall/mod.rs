@@ -5,6 +5,7 @@ mod mall_shop;
 mod mariadb;
 mod shop_file;
 mod summary;
+mod watch;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -100,11 +101,22 @@ async fn sell(args: &Args, server: &Broker, database: ShopDatabaseSettings, mall
     let shop_file = gateway.file("mall.toml", &shop_file::text())?;
     let settings = ShopSettings::described_by(shop_file, database);
     let deployment = Deployment::start(args, server, &gateway, settings).await?;
-    print("Overdue warns of payments that the shop has missed, and of trades that Alipay cannot find yet.");
     wait_for_search(&args.database).await?;
-
     let overdue = servers::pool(&args.database, 1, Purpose::Shop)?;
-    let shop = MallShop { mall: mall.clone(), gateway: Arc::clone(&gateway), overdue, opening };
+    let shop = MallShop { mall: mall.clone(), gateway, overdue, opening };
+    let report = match args.watch {
+        false => serve(args, shop, arrivals, deployment).await?,
+        true => watch::play(shop, arrivals, deployment).await?,
+    };
+    // The orders are deleted with the shop, so the next process may have its orders elsewhere.
+    book::reset_order_location(&servers::client(&args.database, 1, Purpose::Shop)?, true).await?;
+    Ok(report)
+}
+
+/// Serves the customers while Overdue closes their orders, and checks the shop's tables at the end.
+async fn serve(args: &Args, shop: MallShop, arrivals: Arrivals, deployment: Deployment) -> Result<Report, Failure> {
+    print("Overdue warns of payments that the shop has missed, and of trades that Alipay cannot find yet.");
+    let MallShop { mall, gateway, opening, .. } = &shop;
     let visits = tokio::select! {
         visits = visits::serve(&shop, arrivals, &deployment.closing) => visits?,
         Err(failure) = shop.record_reported_payments(gateway.events()) => return Err(failure),
@@ -112,14 +124,12 @@ async fn sell(args: &Args, server: &Broker, database: ShopDatabaseSettings, mall
     deployment.stop().await?;
     let outcome = Outcome {
         visits,
-        opening,
-        books: mall.books(&opening, shop_file::TIMEOUTS).await?,
+        opening: *opening,
+        books: mall.books(opening, shop_file::TIMEOUTS).await?,
         trades: gateway.ledger().trades().into_iter().map(|(number, trade)| (number, trade.state)).collect(),
         hooks: gateway.hooks(),
         audit: audit(&args.database).await?,
     };
-    // The orders are deleted with the shop, so the next process may have its orders elsewhere.
-    book::reset_order_location(&servers::client(&args.database, 1, Purpose::Shop)?, true).await?;
     Ok(Report { lines: outcome.summary(), faults: outcome.faults() })
 }
 

@@ -31,6 +31,7 @@ pub(super) fn service(context: &mut Context<'_>, books: &Books, port: &Port) -> 
         notifications: Notifications::new(gateways.clone(), orders, Trades::new(client.clone()), Refunds::new(client)),
         gateways,
         elsewhere: context.orders.shop(),
+        mode: context.mode(),
         token: port.token.clone(),
         warnings: trace::Throttle::default(),
     })

@@ -12,7 +12,8 @@ use crate::commands::audit::GRACE;
 use crate::doctor::{self, Scope};
 use crate::failure::Failure;
 use crate::run::context::Context;
-use crate::servers;
+use crate::watch_report::ORDERS_LISTED;
+use crate::{servers, watch_report};
 
 /// Connections of the console per database driver.
 const CONNECTIONS: usize = 2;
@@ -42,28 +43,14 @@ pub(super) fn pages(
         passive,
         shop: context.orders.shop(),
         lanes: context.lanes.clone(),
-        checks: Arc::new(Checks(scope(context))),
+        checks: Arc::new(Checks(Scope::of(settings, context.lane_settings, &context.http.management))),
         access,
         tasks: actions,
         shutdown: context.shutdown.clone(),
     }))
 }
 
-/// The deployment that doctor examines, as this process knows it.
-fn scope(context: &Context<'_>) -> Scope {
-    let settings = context.settings.clone();
-    Scope {
-        database: settings.database,
-        broker: settings.broker,
-        lanes: context.lane_settings.clone(),
-        webhooks: settings.webhooks,
-        management: context.http.management.clone(),
-        gateways: settings.gateways,
-        shop: settings.shop,
-    }
-}
-
-/// Runs doctor and audit for the console, with the settings of this process.
+/// Runs doctor, audit and the report of the watch for the console, with the settings of this process.
 struct Checks(Scope);
 
 #[async_trait]
@@ -77,5 +64,9 @@ impl CheckRunner for Checks {
         let client = servers::client(&self.0.database, 1, Purpose::Shop).map_err(|failure| failure.to_string())?;
         let audit = book::audit(&client, GRACE).await.map_err(|error| error.to_string())?;
         serde_json::to_string(&audit).map_err(|error| error.to_string())
+    }
+
+    async fn watch(&self) -> Result<Option<watch::Report>, String> {
+        watch_report::make(&self.0, None, ORDERS_LISTED).await.map_err(|failure| failure.to_string())
     }
 }

@@ -25,6 +25,7 @@ use super::context::{Context, Served};
 use super::heartbeat::{HeartbeatSource, HeartbeatWriter};
 use super::http::{self, Pages};
 use super::metrics::RoleMetrics;
+use super::mode;
 use super::requirements::BrokerRequirements;
 use super::server_wait::retry_during_outage;
 use super::tasks::{BrokerTasks, Tasks};
@@ -67,9 +68,10 @@ impl Roles {
         let books = Books::of_worker(&mut context)?;
         let (mut tasks, mut endpoints, mut tidying) = (Tasks::default(), EndpointStates::default(), None);
         let worker = context.settles().then(|| context.gateways.metrics());
-        let mut metrics = RoleMetrics { worker, ..RoleMetrics::default() };
+        let mut metrics = RoleMetrics { worker, is_watching: settings.mode.watch, ..RoleMetrics::default() };
         let steps = servers::client(&settings.database, STEP_LOG_CONNECTIONS, Purpose::Settle)?;
         let vitals = servers::client(&settings.database, VITAL_CONNECTIONS, Purpose::Shop)?;
+        tasks.spawn_fallible(mode::follow(vitals.clone(), context.mode(), shutdown.clone()));
         if context.settles() {
             tasks.spawn(warn_of_flaws(servers::client(&settings.database, 1, Purpose::Settle)?));
             tasks.spawn(accounts::follow(vitals.clone(), context.gateways.clone(), shutdown.clone()));

@@ -13,7 +13,7 @@ fn rules(source: OrderSource) -> PlanRules {
 }
 
 fn loaded(facts: OrderFacts) -> ItemReply<LoadedOrder> {
-    ItemReply::Done(LoadedOrder { facts, revision: Some(Revision("7".to_owned())), is_held: false, trades: Vec::new() })
+    ItemReply::Done(LoadedOrder { facts, revision: Some(Revision("7".to_owned())), hold: None, trades: Vec::new() })
 }
 
 fn attempts(made: u32) -> Attempts {

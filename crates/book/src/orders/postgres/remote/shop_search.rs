@@ -6,7 +6,7 @@ use time::OffsetDateTime;
 use tokio_postgres::types::ToSql;
 
 use super::{ORDERS_MAX, RemoteOrder, UPSERT, UpsertColumns};
-use crate::sql::is_connection_error;
+use crate::sql::{is_connection_error, query_rows};
 use crate::{BookError, PageCursor};
 
 /// Record of the search for orders in the tables of a shop: its position, and the orders that it has found.
@@ -35,7 +35,7 @@ pub struct ShopOutage {
     pub problem: String,
 }
 
-/// Order that is pending in Overdue's table.
+/// Order that waits for its payment.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PendingOrder {
     /// ID of the order.
@@ -93,7 +93,8 @@ impl ShopSearch {
     /// # Errors
     /// [`BookError`] if that cannot be recorded.
     pub async fn begin(&self, position: &str) -> Result<(), BookError> {
-        let begin = "update order_book set searched_to = $1, old_before = clock_timestamp() where searched_to is null";
+        let begin = "update order_book set searched_to = $1, old_before = coalesce(old_before, clock_timestamp())
+                     where searched_to is null";
         self.query(begin, &[&position]).await.map(drop)
     }
 
@@ -159,8 +160,10 @@ impl ShopSearch {
     ) -> Result<(Vec<PendingOrder>, Option<PageCursor>), BookError> {
         let (deadline, id) = after.map_or(("-infinity", ""), |after| (&after.deadline, &after.id));
         let count_max = i64::try_from(orders_max).unwrap_or(i64::MAX);
-        let find = "select id, payment_deadline, payment_deadline::text as exact from orders
-                    where status = 'pending' and (payment_deadline, id) > ($1::text::timestamptz, $2)
+        let find = "select id, greatest(least(payment_deadline, '9000-01-01Z'), '2000-01-01Z') as payment_deadline,
+                           payment_deadline::text as exact
+                    from orders
+                    where status = 'pending' and (orders.payment_deadline, id) > ($1::text::timestamptz, $2)
                     order by orders.payment_deadline, id limit $3";
         let rows = self.query(find, &[&deadline, &id, &count_max]).await?;
         let next = match rows.last().filter(|_| rows.len() == orders_max) {
@@ -192,10 +195,7 @@ impl ShopSearch {
         statement: &str,
         parameters: &[&(dyn ToSql + Sync)],
     ) -> Result<Vec<tokio_postgres::Row>, BookError> {
-        let rows = self.client.within(is_connection_error, async |client| {
-            client.query(&client.prepare_cached(statement).await?, parameters).await
-        });
-        Ok(rows.await?)
+        query_rows(&self.client, statement, parameters).await
     }
 }
 

@@ -30,8 +30,9 @@ ended as (
       -- flash sale for each ID.
       and (o.status::text || '') = 'pending'
       and ($11::boolean or (
-          -- Deadlines are cut as in load.sql.
-          case when request.deadline is null then o.payment_deadline <= (select now from clock)
+          -- Deadlines are cut as in load.sql. An order that may be held since a switch must be loaded first.
+          case when request.deadline is null then o.payment_deadline between
+                  coalesce((select held_before from order_book where is_only and switched_at is not null), '-infinity') and (select now from clock)
               else greatest(least(o.payment_deadline, '9000-01-01Z'), '2000-01-01Z') = request.deadline end
           and not exists (
               select from payments p

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use book::{BookError, OperatorActions, Processes};
+use book::{BookError, Mode, OperatorActions, Processes};
 use database::Client;
 use tokio_util::task::AbortOnDropHandle;
 use trace::Throttle;
@@ -19,8 +19,8 @@ const SEARCHES_PER_DELETION: u32 = 60;
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// Starts the work, which ends when the returned handle is dropped. `metrics` show whether this process leads the
-/// sweep.
-pub(super) fn start(client: Client, metrics: WorkerMetrics) -> AbortOnDropHandle<()> {
+/// sweep. During a watch, the stock waits for the switch.
+pub(super) fn start(client: Client, metrics: WorkerMetrics, mode: Mode) -> AbortOnDropHandle<()> {
     AbortOnDropHandle::new(tokio::spawn(async move {
         let warnings = Throttle::default();
         let mut took = Duration::ZERO;
@@ -32,7 +32,7 @@ pub(super) fn start(client: Client, metrics: WorkerMetrics) -> AbortOnDropHandle
                 continue;
             }
             let started = Instant::now();
-            let settled = settle_stock(&client).await;
+            let settled = if mode == Mode::Closing { settle_stock(&client).await } else { Ok(()) };
             took = started.elapsed();
             if let Err(error) = settled
                 && let Some(more) = warnings.lets_through("stock")

@@ -1,0 +1,33 @@
+-- Sorts the watched orders into the groups of `Comparison`, with a column per group. Statements in comparison.rs continue
+-- it. $1: time before which orders are left out, or null.
+with watched as not materialized (
+    select w.*, w.status in ('closed', 'cancelled', 'deleted') as is_closed,
+           w.payment_deadline >= m.begun_at as is_due_in_watch, coalesce(m.ended_at, statement_timestamp()) as now,
+           m.begun_at - interval '1 hour' as first_deadline
+    from watched_orders w, watch_mode m
+    where greatest(w.payment_deadline, w.ended_at, w.problem_at) >= $1::timestamptz or $1 is null
+),
+-- The shop's job gets as much time as it has ever taken, up to an hour.
+job as (
+    select least(coalesce(max(ended_at - payment_deadline), '0'), interval '1 hour') as time_max
+    from watched where decision = 'close' and is_closed and is_due_in_watch
+),
+grouped as not materialized (
+    select watched.*,
+           decision = 'close' as would_close,
+           decision = 'close' and is_closed as also_closed,
+           decision = 'close' and status = 'pending' and transaction_id is null and payment_deadline < now - job.time_max as never_closed,
+           decision is null and is_closed and was_due and transaction_id is null and problem_kind is null as closed_first,
+           is_closed and transaction_id is not null as closed_although_paid,
+           decision = 'close' and (status = 'paid' or transaction_id is not null) as paid_afterwards,
+           decision = 'pay' and status = 'pending' as missed_payments,
+           was_due and not has_timeout and is_due_in_watch
+               and (decision is not null or payment_deadline < now - interval '10 seconds') as without_timeout,
+           problem_kind = 'order' as would_park,
+           problem_kind = 'gateway'
+               and (status = 'pending' and decision is null
+                    or problem_at > (select coalesce(max(answered_at), '-infinity') from watched_trades)) as unanswered,
+           status = 'pending' and decision is null and problem_kind is null
+               and payment_deadline >= first_deadline and greatest(payment_deadline, seen_at) < now - interval '10 minutes' as undecided
+    from watched, job
+)

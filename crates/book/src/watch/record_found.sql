@@ -1,0 +1,29 @@
+-- Records orders that a search has found, unless they are known as they are.
+--
+-- $1: order IDs, each once.
+-- $2: deadlines; null for orders that have ended already.
+-- $3: earliest deadline of those orders that get a timeout; null for none.
+with found as (
+    select * from unnest($1::text[], $2::timestamptz[]) as found (id, deadline)
+    where not exists (
+        select from watched_orders w
+        where w.order_id = found.id
+          and (found.deadline is null
+               or w.status = 'pending' and (w.payment_deadline = found.deadline or w.decision is not null)
+                  and (w.has_timeout or (found.deadline >= $3) is not true))
+        offset 0)
+),
+recorded as (
+    insert into watched_orders as w (order_id, status, payment_deadline, has_timeout, next_read_at)
+    select id, case when deadline is not null then 'pending' end, deadline, coalesce(deadline >= $3, false),
+           greatest(deadline + interval '1 second', clock_timestamp())
+    from found
+    order by id collate "C"
+    -- The list may be older than the row, so a reading decides about an order that is known.
+    on conflict (order_id) do update
+    set has_timeout = w.has_timeout or excluded.has_timeout, status = coalesce(w.status, excluded.status),
+        payment_deadline = case when w.status is null then excluded.payment_deadline else w.payment_deadline end,
+        next_read_at = case when w.status is null then excluded.next_read_at else clock_timestamp() end
+)
+insert into outbox (order_id, due_at)
+select id, deadline from found where deadline >= $3::timestamptz and deadline < '9000-01-01Z'

@@ -1,0 +1,38 @@
+-- Records answers of gateways about trades that are not paid.
+--
+-- $1: order IDs.
+-- $2: gateways.
+-- $3: trade numbers.
+-- $4: findings, as in trade_notes.sql.
+-- $5: true if the gateway has the trade.
+-- $6: time of the answers, by the clock of the place of the orders.
+--
+-- Nobody has closed the trades of an order that the shop has closed, or that Overdue would have. Its customer may still
+-- pay, so they are queried once more after a quarter of an hour.
+with note as (
+    select * from unnest($1::text[], $2::text[], $3::text[], $4::text[], $5::boolean[]) as note (id, gateway, trade_no, finding, is_seen)
+),
+locked as materialized (
+    select order_id, coalesce(ended_at, decided_at) + interval '15 minutes' - $6::timestamptz as wait
+    from watched_orders
+    where order_id = any(array(select id from note where finding <> 'exists')) and (status <> 'pending' or decision is not null)
+    order by order_id
+    for no key update
+),
+answered as (
+    update watched_orders w
+    set next_query_at = case when w.status <> 'paid' and w.transaction_id is null and wait > interval '0' then clock_timestamp() + wait end,
+        problem_kind = nullif(w.problem_kind, 'gateway'),
+        problem = case when w.problem_kind <> 'gateway' then w.problem end
+    from locked
+    where w.order_id = locked.order_id
+    returning 1
+)
+insert into watched_trades as t (order_id, gateway, trade_no, is_seen, not_found_at)
+select id, gateway, trade_no, is_seen, case when finding in ('not_found', 'missed', 'absent') then $6 end
+-- `answered` is read, so that orders are locked before their trades.
+from note, (select count(*) from answered) first
+order by id collate "C", gateway, trade_no
+on conflict (order_id, gateway, trade_no) do update
+set is_seen = t.is_seen or excluded.is_seen, answered_at = excluded.answered_at,
+    not_found_at = case when excluded.not_found_at is not null then coalesce(t.not_found_at, excluded.not_found_at) end

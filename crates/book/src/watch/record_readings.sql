@@ -1,0 +1,47 @@
+-- Records orders as they were just read, and returns what the watch knows about each, with a row per trade.
+--
+-- $1: order IDs, each once.
+-- $2: statuses; `unknown` if the shop has no such order.
+-- $3: deadlines, or null.
+-- $4: true for orders with a trade that may still bring in money.
+-- $5: time of the reading, by the clock of the place of the orders.
+-- $6: true if a message has brought the orders.
+--
+-- Rows are locked by ascending ID, as in all statements of the watch. An order that the shop opens again with another
+-- deadline starts anew. Otherwise a decision stays with its deadline, because Overdue would have acted on it.
+with reading as (
+    select r.*, r.status = 'pending' as is_pending,
+           -- Only Overdue's own tables and views have the time at which an order ended.
+           least($5::timestamptz, (select case r.status when 'paid' then o.paid_at else o.closed_at end from orders o
+                                   where o.id = r.id and not (select is_elsewhere from order_book where is_only) limit 1)) as ended_at
+    from unnest($1::text[], $2::text[], $3::timestamptz[], $4::boolean[]) as r (id, status, deadline, has_trades)
+),
+recorded as (
+    insert into watched_orders as w (order_id, status, payment_deadline, has_timeout, has_trades, was_due, ended_at, next_read_at, next_query_at)
+    select id, status, deadline, $6, has_trades, is_pending and deadline <= $5, case when not is_pending then ended_at end,
+           -- The time at which the shop ends an overdue order is thus known to a second, or to a twentieth of its delay.
+           case when is_pending then
+               clock_timestamp() + greatest(deadline - $5, interval '0') + least(greatest(($5 - deadline) / 20, interval '1 second'), interval '1 hour')
+           end,
+           case when has_trades and not is_pending then clock_timestamp() end
+    from reading
+    order by id collate "C"
+    on conflict (order_id) do update
+    set (status, payment_deadline, decision, decided_at, was_due, ended_at, next_query_at) = (
+            select case when excluded.status = 'unknown' and w.status <> 'unknown' then 'deleted' else excluded.status end,
+                   case when is_new or w.decision is null then coalesce(excluded.payment_deadline, w.payment_deadline) else w.payment_deadline end,
+                   case when not is_new then w.decision end,
+                   case when not is_new then w.decided_at end,
+                   excluded.was_due or w.was_due and not is_new and (w.decision is not null or excluded.status <> 'pending'),
+                   case when excluded.status <> 'pending' then case when ends then excluded.ended_at else w.ended_at end end,
+                   case when excluded.status <> 'pending' and ends then excluded.next_query_at when not is_new then w.next_query_at end
+            from (select coalesce(excluded.status = 'pending' and w.status <> 'pending' and excluded.payment_deadline <> w.payment_deadline, false) as is_new,
+                         coalesce(w.status, 'pending') in ('pending', 'unknown') as ends) change),
+        has_timeout = w.has_timeout or excluded.has_timeout,
+        has_trades = w.has_trades or excluded.has_trades,
+        next_read_at = excluded.next_read_at
+    returning w.order_id, w.decision, w.next_query_at, w.seen_at
+)
+select r.order_id, r.decision, r.next_query_at is not null as needs_query, r.seen_at, t.gateway, t.trade_no, t.is_seen, t.not_found_at
+from recorded r
+left join watched_trades t on t.order_id = r.order_id

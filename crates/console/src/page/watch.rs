@@ -1,0 +1,116 @@
+//! Page of the watch: the report of `overdue watch`.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use askama::Template;
+use axum::extract::{Extension, State};
+use axum::response::Response;
+use book::{Delays, OrderGroup, WatchedOrder};
+use tokio::sync::Mutex;
+use watch::{PendingOrders, Report, StockSample};
+
+use crate::console::Console;
+use crate::format::{duration_in, number, plain};
+use crate::layout::{Layout, render};
+use crate::page_request::PageRequest;
+use crate::text::fill;
+
+#[derive(Template)]
+#[template(path = "watch.html")]
+struct WatchPage {
+    l: Layout,
+    report: LastReport,
+}
+
+/// Report, or the reason why there is none. `None` means that the deployment has never watched.
+type LastReport = Result<Option<Arc<Report>>, String>;
+
+/// `ReportCache` lets all tabs share a report, because each one lists the shop's pending orders and tries closes.
+#[derive(Default)]
+pub(crate) struct ReportCache(Mutex<Option<(Instant, LastReport)>>);
+
+/// Time for which a report is shown again.
+const FRESH_FOR: Duration = Duration::from_secs(10);
+
+pub(crate) async fn show(State(console): State<Arc<Console>>, Extension(request): Extension<PageRequest>) -> Response {
+    let title = request.texts().watch;
+    let l = Layout::new(&console, request, title).await.still();
+    let mut cached = console.watch_report.0.lock().await;
+    let report = match cached.take().filter(|(at, _)| at.elapsed() < FRESH_FOR) {
+        Some(fresh) => fresh,
+        None => {
+            let report = console.context.checks.watch().await.map(|report| report.map(Arc::new));
+            (Instant::now(), report)
+        }
+    };
+    let report = cached.insert(report).1.clone();
+    drop(cached);
+    render(&WatchPage { l, report })
+}
+
+impl WatchPage {
+    /// Fills a number into a text.
+    fn count(&self, text: &str, count: &i64) -> String {
+        fill(text, &[&number(*count)])
+    }
+
+    fn pending(&self, PendingOrders { seen, in_shop, with_timeout, .. }: &PendingOrders) -> String {
+        fill(self.l.t.w_pending, &[&number(*seen), &number(*in_shop), &number(*with_timeout)])
+    }
+
+    /// Returns what a switch would do with the overdue orders, or has done. `None` means that they cannot be listed.
+    fn switch(&self, Report { period, pending, .. }: &Report) -> Option<String> {
+        Some(match (period.closed_at_once.zip(period.held), pending) {
+            (Some((at_once, held)), _) => fill(self.l.t.w_switched, &[&number(at_once), &number(held)]),
+            (None, Some(now)) => fill(self.l.t.w_switch_now, &[&number(now.close_at_once), &number(now.held)]),
+            (None, None) => return None,
+        })
+    }
+
+    /// Fills the median, the 99th percentile and the maximum into a text.
+    fn delays(&self, delays: &Delays) -> String {
+        let text = |seconds| duration_in(Duration::try_from_secs_f64(seconds).unwrap_or_default(), self.l.language());
+        fill(self.l.t.w_delays, &[&text(delays.p50_s), &text(delays.p99_s), &text(delays.max_s)])
+    }
+
+    fn differences<'a>(&self, report: &'a Report) -> [(&'static str, &'a OrderGroup); 4] {
+        let (t, comparison) = (self.l.t, &report.comparison);
+        [
+            (t.w_never_closed, &comparison.never_closed),
+            (t.w_closed_although_paid, &comparison.closed_although_paid),
+            (t.w_paid_afterwards, &comparison.paid_afterwards),
+            (t.w_missed_payments, &comparison.missed_payments),
+        ]
+    }
+
+    /// Returns the groups of orders that could not be settled in time, unless they are empty.
+    fn hindered<'a>(&self, report: &'a Report) -> Vec<(&'static str, &'a OrderGroup)> {
+        let (t, comparison) = (self.l.t, &report.comparison);
+        let groups = [
+            (t.w_without_timeout, &comparison.without_timeout),
+            (t.w_would_park, &comparison.would_park),
+            (t.w_unanswered, &comparison.unanswered),
+            (t.w_undecided, &comparison.undecided),
+        ];
+        groups.into_iter().filter(|(_, group)| group.count > 0).collect()
+    }
+
+    /// Returns the payment of an order and its problem, without the time of the payment.
+    fn details(&self, order: &WatchedOrder) -> String {
+        let late = order.paid_late_by().map(|late| fill(self.l.t.w_late_by, &[&duration_in(late, self.l.language())]));
+        let amount = order.amount().map(|amount| amount.in_main_unit(number));
+        let texts = [&order.gateway, &order.trade_no, &order.transaction_id, &order.problem].map(Clone::clone);
+        plain(&[late, amount].into_iter().chain(texts).flatten().collect::<Vec<_>>().join(" · "))
+    }
+
+    /// Returns the reason why a sample has no changes, if it has none.
+    fn without_changes(&self, sample: &StockSample) -> Option<&'static str> {
+        match sample {
+            StockSample::Changes(changes) => changes.is_empty().then_some(self.l.t.w_no_items),
+            StockSample::NoOrders => Some(self.l.t.w_no_sample),
+            StockSample::InService => Some(self.l.t.w_stock_in_service),
+            StockSample::Failed => Some(self.l.t.w_sample_failed),
+        }
+    }
+}

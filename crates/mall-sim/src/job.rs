@@ -1,0 +1,84 @@
+//! The shop's own cron job, and its orders one by one, for a comparison with an Overdue that only watches.
+
+use crate::{Mall, Timeouts};
+
+/// Order as the shop's table has it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct StoredOrder {
+    /// ID of the order.
+    pub id: u64,
+    /// Number that the shop gives the payment gateway.
+    pub number: String,
+    /// State of the order.
+    pub state: OrderState,
+    /// Payment deadline, in seconds since 1970.
+    pub deadline_s: i64,
+    /// True if somebody else than the shop has changed the order.
+    pub is_modified: bool,
+}
+
+/// State of an order.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OrderState {
+    /// The order waits for its payment.
+    Waiting,
+    /// The order is paid.
+    Paid,
+    /// The customer or the job has ended the order.
+    Closed,
+}
+
+impl Mall {
+    /// Runs the job once: closes the orders that have waited for so many seconds, and returns their IDs. As such jobs
+    /// are, it queries no gateway, and has forgotten a kind of orders: those of flash sales.
+    ///
+    /// # Errors
+    /// [`sqlx::Error`] if the database refuses it.
+    pub async fn run_job(&self, waited_s: u32) -> Result<Vec<u64>, sqlx::Error> {
+        let find = "select cast(id as unsigned) from oms_order
+                    where status = 0 and order_type = 0 and create_time <= now() - interval ? second";
+        let due: Vec<u64> = sqlx::query_scalar(find).bind(i64::from(waited_s)).fetch_all(&self.pool).await?;
+        let mut closed = Vec::new();
+        for id in due {
+            if self.cancel(id).await? {
+                closed.push(id);
+            }
+        }
+        Ok(closed)
+    }
+
+    /// Returns true if orders wait that the job will close.
+    ///
+    /// # Errors
+    /// [`sqlx::Error`] if the database cannot be queried.
+    pub async fn has_orders_for_job(&self) -> Result<bool, sqlx::Error> {
+        let count = sqlx::query_scalar::<_, i64>("select count(*) from oms_order where status = 0 and order_type = 0");
+        Ok(count.fetch_one(&self.pool).await? > 0)
+    }
+
+    /// Returns all orders.
+    ///
+    /// # Errors
+    /// [`sqlx::Error`] if the database cannot be queried.
+    pub async fn orders(&self, timeouts: Timeouts) -> Result<Vec<StoredOrder>, sqlx::Error> {
+        let rows: Vec<(u64, String, i32, i64, i64)> = sqlx::query_as(
+            "select cast(id as unsigned), order_sn, status,
+                    cast(unix_timestamp(create_time) + if(order_type = 1, ?, ?) as signed),
+                    cast(modify_time is not null as signed)
+             from oms_order where delete_status = 0",
+        )
+        .bind(i64::from(timeouts.flash_sale_s))
+        .bind(i64::from(timeouts.normal_s))
+        .fetch_all(&self.pool)
+        .await?;
+        let order = |(id, number, status, deadline_s, is_modified)| {
+            let state = match status {
+                0 => OrderState::Waiting,
+                1 => OrderState::Paid,
+                _ => OrderState::Closed,
+            };
+            StoredOrder { id, number, state, deadline_s, is_modified: is_modified != 0 }
+        };
+        Ok(rows.into_iter().map(order).collect())
+    }
+}

@@ -1,0 +1,183 @@
+//! Report of the watch as text: a section per question, and the verdict.
+
+use std::time::Duration;
+
+use book::{Comparison, Delays, Flaw, OrderGroup, WatchedOrder};
+use comfy_table::{Table, presets};
+use console::{duration, number};
+use order::Deadline;
+use time::OffsetDateTime;
+use watch::{PendingOrders, Report, StockSample};
+
+use crate::output::escape;
+
+/// Returns the lines of a report.
+pub(crate) fn lines(report: &Report) -> Vec<String> {
+    let Report { period, since, comparison, .. } = report;
+    let mut lines = vec![match period.ended_at {
+        None => format!("Overdue has been watching since {}.", time(period.begun_at)),
+        Some(ended_at) => format!("Overdue watched from {} to {}.", time(period.begun_at), time(ended_at)),
+    }];
+    lines.extend(since.map(|since| format!("Orders from before {} are left out.", time(since))));
+    let mut section = |question: &str, answers: Vec<String>| {
+        lines.push(format!("\n{question}"));
+        lines.extend(answers.iter().flat_map(|answer| answer.lines()).map(|line| format!("  {}", line.trim_end())));
+    };
+    section("Does it find all orders?", search(report));
+    section("What would it close, and when?", closes(comparison));
+    section("Where do the two differ?", differences(comparison));
+    if let Some(sample) = &report.stock {
+        section("Would the stock be right?", vec![stock(sample)]);
+    }
+    if period.ended_at.is_some() {
+        let (at_once, held) = (period.closed_at_once.unwrap_or_default(), period.held.unwrap_or_default());
+        let (at_once, held) = (orders(at_once), number(held));
+        let answer = format!("{at_once} closed at once; {held} older ones waited for `overdue order close-old`");
+        section("What happened at the switch?", vec![answer]);
+        return lines;
+    }
+    section("What would happen at a switch now?", switch(report));
+    section("What would stop it?", obstacles(report));
+    lines.push(match report.obstacles.is_empty() {
+        true => "\nnothing speaks against switching over".to_owned(),
+        false => "\nthese findings speak against switching over:".to_owned(),
+    });
+    let finding = |flaw: &Flaw| format!("- {}: {}\n  -> {}", escape(&flaw.object), escape(&flaw.problem), flaw.advice);
+    lines.extend(report.obstacles.iter().map(finding));
+    lines
+}
+
+fn search(Report { pending, comparison, period, .. }: &Report) -> Vec<String> {
+    let mut answers = Vec::new();
+    match pending {
+        Some(PendingOrders { seen, in_shop, with_timeout, .. }) => {
+            answers.push(format!("{} pending orders seen, {} in the table", number(*seen), number(*in_shop)));
+            answers.push(format!("{} of them have had a row in the outbox or a message", number(*with_timeout)));
+        }
+        None if period.ended_at.is_none() => answers.push("the pending orders cannot be listed".to_owned()),
+        None => {}
+    }
+    answers.push(format!("{} seen in all", orders(comparison.seen)));
+    answers.extend(group(&comparison.without_timeout, "came due without a message"));
+    answers
+}
+
+fn closes(comparison: &Comparison) -> Vec<String> {
+    let Comparison { would_close, close_delays, also_closed, job_delays, closed_first, .. } = comparison;
+    let delays = close_delays.map(|Delays { p50_s, p99_s, .. }| {
+        format!(", p50 {} and p99 {} after the deadline", seconds(p50_s), seconds(p99_s))
+    });
+    let mut answers = vec![format!("{}{}", orders(would_close.count), delays.unwrap_or_default())];
+    let delays = job_delays.map(|Delays { p50_s, max_s, .. }| {
+        format!(", {} (p50) to {} after the deadline", seconds(p50_s), seconds(max_s))
+    });
+    answers.push(format!("your own job closed {} of them{}", number(also_closed.count), delays.unwrap_or_default()));
+    if closed_first.count > 0 {
+        answers.push(format!("your own job closed {} more before Overdue had decided", number(closed_first.count)));
+    }
+    answers
+}
+
+fn differences(comparison: &Comparison) -> Vec<String> {
+    let groups = [
+        (&comparison.never_closed, "that your job never closed"),
+        (&comparison.closed_although_paid, "that your job closed although the customer had paid"),
+        (&comparison.paid_afterwards, "that Overdue would have closed and that were paid afterwards"),
+        (&comparison.missed_payments, "that are paid at the gateway and still pending in your shop"),
+    ];
+    let line = |(orders, fate): (&OrderGroup, &str)| group(orders, fate).unwrap_or_else(|| format!("0 {fate}"));
+    groups.map(line).into()
+}
+
+fn stock(sample: &StockSample) -> String {
+    match sample {
+        StockSample::Changes(changes) if changes.is_empty() => "the sampled orders have no items".to_owned(),
+        StockSample::Changes(changes) => {
+            let rows =
+                changes.iter().map(|one| [&one.order, &one.row, &one.column, &one.change].map(|text| escape(text)));
+            format!("closes would make these changes:\n{}", table(&["order", "row", "column", "change"], rows))
+        }
+        StockSample::NoOrders => "no order is pending, so there is no sample".to_owned(),
+        StockSample::InService => "your service changes the stock: test it with `overdue book verify`".to_owned(),
+        StockSample::Failed => "no close could be tried; the findings below give the reason".to_owned(),
+    }
+}
+
+fn switch(Report { pending, own_timeout, .. }: &Report) -> Vec<String> {
+    let mut answers = match pending {
+        Some(PendingOrders { close_at_once, held, .. }) => vec![
+            format!("{} that were due in the last hour would close at once", orders(*close_at_once)),
+            format!("{} older ones would wait for `overdue order close-old`", number(*held)),
+        ],
+        None => vec!["unknown, because the pending orders cannot be listed".to_owned()],
+    };
+    answers.extend(own_timeout.iter().map(|advice| format!("to turn off your own timeout: {}", escape(advice))));
+    answers
+}
+
+fn obstacles(Report { comparison, obstacles, .. }: &Report) -> Vec<String> {
+    let groups = [
+        (&comparison.would_park, "would be parked, or need an operator"),
+        (&comparison.unanswered, "got no usable answer from their gateway"),
+        (&comparison.undecided, "have no decision"),
+    ];
+    let mut answers: Vec<String> = groups.into_iter().filter_map(|(orders, fate)| group(orders, fate)).collect();
+    answers.push(match obstacles.is_empty() {
+        true => "no missing right, slow statement, parked order or unreachable gateway was found".to_owned(),
+        false => "see the findings below".to_owned(),
+    });
+    answers
+}
+
+/// Returns the number and the fate of some orders, with a table of them. `None` means that there are none.
+fn group(group: &OrderGroup, fate: &str) -> Option<String> {
+    let rows = group.orders.iter().map(|order| {
+        let at = |at: Option<OffsetDateTime>| at.map(time).unwrap_or_default();
+        let ended = format!("{} {}", order.status.as_deref().unwrap_or("unread"), at(order.ended_at));
+        [escape(&order.id), at(order.payment_deadline), ended, escape(&details(order))]
+    });
+    let mut text = format!("{} {fate}", number(group.count));
+    if !group.orders.is_empty() {
+        text += &format!("\n{}", table(&["order", "deadline", "in your shop", ""], rows));
+    }
+    if let more @ 1.. = group.count - i64::try_from(group.orders.len()).unwrap_or(i64::MAX) {
+        text += &format!("\n and {} more, which --limit lists", number(more));
+    }
+    (group.count > 0).then_some(text)
+}
+
+/// Returns the payment of an order, and its problem.
+fn details(order: &WatchedOrder) -> String {
+    let paid_at = order.paid_at.map(|at| format!("paid {}", time(at)));
+    let late = order.paid_late_by().map(|late| format!("{} after the deadline", duration(late)));
+    let amount = order.amount().map(|amount| amount.in_main_unit(number));
+    let trade =
+        order.gateway.as_ref().zip(order.trade_no.as_ref()).map(|(gateway, no)| format!("{gateway} trade {no}"));
+    let transaction = order.transaction_id.as_ref().map(|id| format!("transaction {id}"));
+    [paid_at, late, amount, trade, transaction, order.problem.clone()]
+        .into_iter()
+        .flatten()
+        .collect::<Vec<_>>()
+        .join(", ")
+}
+
+fn table(header: &[&str], rows: impl Iterator<Item = [String; 4]>) -> Table {
+    let mut table = Table::new();
+    table.load_preset(presets::NOTHING).set_header(header).add_rows(rows);
+    table
+}
+
+fn orders(count: impl Into<i128>) -> String {
+    match count.into() {
+        1 => "1 order".to_owned(),
+        count => format!("{} orders", number(count)),
+    }
+}
+
+fn seconds(seconds: f64) -> String {
+    duration(Duration::try_from_secs_f64(seconds).unwrap_or_default())
+}
+
+fn time(at: OffsetDateTime) -> String {
+    Deadline::at(at.replace_nanosecond(0).unwrap_or(at)).to_string()
+}

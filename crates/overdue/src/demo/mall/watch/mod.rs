@@ -1,0 +1,120 @@
+//! The shop with a cron job of its own, beside an Overdue that only watches.
+
+mod verification;
+
+use std::collections::BTreeSet;
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use book::Comparison;
+use database::{Client, Purpose};
+use shop::Counts;
+use tokio::sync::Mutex;
+
+use self::verification::Facts;
+use super::mall_shop::MallShop;
+use super::shop_file::TIMEOUTS;
+use crate::commands::watch::text;
+use crate::demo::arrivals::Arrivals;
+use crate::demo::customer_mix::{Behaviour, behaviour};
+use crate::demo::deployment::Deployment;
+use crate::demo::report::{Report, verdict};
+use crate::demo::visits::{self, DemoShop, Visit, VisitCounts, VisitOutcome};
+use crate::failure::Failure;
+use crate::{servers, watch_report};
+
+/// Shop whose job closes unpaid orders.
+struct ShopWithJob {
+    shop: MallShop,
+    /// Overdue's own database.
+    client: Client,
+    /// Orders that the job has closed. The job holds the lock while it runs.
+    closed_by_job: Mutex<BTreeSet<u64>>,
+}
+
+/// Time between two runs of the job, and the age of the orders that it closes.
+const JOB_EVERY: Duration = Duration::from_secs(1);
+const JOB_WAITS_S: u32 = TIMEOUTS.normal_s + 3;
+
+/// Time after which a slow customer pays: after the deadline, and before the job.
+const SLOW_PAYMENT: Duration = Duration::from_secs(TIMEOUTS.normal_s as u64 + 1);
+
+/// Number of orders that the printed report lists per difference.
+const ORDERS_PRINTED: u32 = 2;
+
+/// Serves the customers, prints the report of the watch, and compares it with the shop's tables.
+pub(super) async fn play(shop: MallShop, arrivals: Arrivals, deployment: Deployment) -> Result<Report, Failure> {
+    let client = servers::client(&deployment.scope.database, 1, Purpose::Shop)?;
+    let shop = ShopWithJob { shop, client, closed_by_job: Mutex::default() };
+    tokio::select! {
+        visits = visits::serve(&shop, arrivals, &deployment.closing) => visits?,
+        Err(failure) = shop.run_job() => return Err(failure),
+    };
+    let report = async |orders_max| {
+        let report = watch_report::make(&deployment.scope, None, orders_max).await?;
+        report.ok_or_else(|| Failure::from(anyhow::anyhow!("Overdue has not watched")))
+    };
+    let (mut lines, whole) = (text::lines(&report(ORDERS_PRINTED).await?), report(u32::MAX).await?);
+    deployment.stop().await?;
+    let facts = shop.facts(whole.comparison).await?;
+    let faults = facts.faults();
+    lines.push(format!(
+        "\nThe report, compared with the shop's tables and Alipay's trades: {}; {} orders",
+        verdict(faults.is_empty()),
+        facts.orders.len()
+    ));
+    Ok(Report { lines, faults })
+}
+
+impl DemoShop for ShopWithJob {
+    async fn place_order(&self, number: u32) -> Result<Visit, Failure> {
+        if !matches!(behaviour(number), Behaviour::CancelAndPayAtGateway | Behaviour::PayTwice) {
+            return self.shop.place_order(number).await;
+        }
+        let (mall, gateway, order) = (self.shop.mall.clone(), Arc::clone(&self.shop.gateway), self.shop.order(number));
+        let id = mall.create_order(&order).await?;
+        gateway.ledger().open(&order.number, order.amount_minor, "CNY");
+        Ok(Box::pin(async move {
+            tokio::time::sleep(SLOW_PAYMENT).await;
+            let is_paid = mall.record_payment(id).await? && gateway.ledger().pay(&order.number);
+            Ok(if is_paid { VisitOutcome::PaidInShop } else { VisitOutcome::TooLate })
+        }))
+    }
+
+    async fn counts(&self) -> Result<Counts, Failure> {
+        let (counts, closed) = (self.shop.counts().await?, self.closed_by_job.lock().await.len());
+        let closed = i64::try_from(closed).unwrap_or(i64::MAX).min(counts.cancelled);
+        Ok(Counts { closed, cancelled: counts.cancelled - closed, ..counts })
+    }
+
+    /// Returns true if the job has nothing left to close, and the watch has seen all that has happened.
+    async fn is_settled(&self, _: &VisitCounts) -> Result<bool, Failure> {
+        if self.shop.mall.has_orders_for_job().await? {
+            return Ok(false);
+        }
+        let comparison = book::compare(&self.client, None, u32::MAX).await?;
+        Ok(self.facts(comparison).await?.faults().is_empty())
+    }
+}
+
+impl ShopWithJob {
+    async fn run_job(&self) -> Result<Infallible, Failure> {
+        loop {
+            tokio::time::sleep(JOB_EVERY).await;
+            let mut closed = self.closed_by_job.lock().await;
+            closed.extend(self.shop.mall.run_job(JOB_WAITS_S).await?);
+        }
+    }
+
+    async fn facts(&self, comparison: Comparison) -> Result<Facts, Failure> {
+        let closed_by_job = self.closed_by_job.lock().await;
+        let trades = self.shop.gateway.ledger().trades();
+        Ok(Facts {
+            comparison,
+            orders: self.shop.mall.orders(TIMEOUTS).await?,
+            closed_by_job: closed_by_job.clone(),
+            trades: trades.into_iter().map(|(number, trade)| (number, trade.state)).collect(),
+        })
+    }
+}

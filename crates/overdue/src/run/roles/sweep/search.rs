@@ -1,0 +1,43 @@
+//! Searches for orders that the leader of the sweep makes: in tables of the shop, for a watch, and after its end.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use book::{Mode, WatchLog};
+use database::Client;
+use futures_util::future::OptionFuture;
+use remote::OrderSearch;
+use watch::Follower;
+use worker::WorkerMetrics;
+
+use crate::order_location::OrderLocation;
+
+/// Time between two attempts to read the mode. The sweep reports a database that does not answer.
+const RETRY_EVERY: Duration = Duration::from_secs(1);
+
+/// Runs the searches that this deployment needs. `metrics` show whether this process leads the sweep.
+pub(super) async fn run(orders: OrderLocation, client: Client, metrics: WorkerMetrics, mode: Mode) {
+    let period = loop {
+        match book::watch_period(&client).await {
+            Ok(period) => break period,
+            Err(_) => tokio::time::sleep(RETRY_EVERY).await,
+        }
+    };
+    if period.as_ref().map_or(Mode::Closing, |period| period.mode()) != mode {
+        // The process is about to end.
+        return;
+    }
+    let is_leader = move || metrics.sweep_leader.get() == 1;
+    let search = match &orders {
+        OrderLocation::ShopTables(database, _) => {
+            Some(OrderSearch::new(Arc::clone(database), &client, is_leader.clone()))
+        }
+        OrderLocation::Database | OrderLocation::ShopService(_) => None,
+    };
+    let follower = Follower::new(orders.reader(&client), search.is_some(), is_leader);
+    let search = search.map(|search| match period.as_ref().filter(|_| mode == Mode::Watching) {
+        Some(period) => search.watching(WatchLog::new(client.clone()), period.first_deadline()).run(),
+        None => search.run(),
+    });
+    tokio::join!(OptionFuture::from(search), OptionFuture::from(period.map(|period| follower.run(period))));
+}

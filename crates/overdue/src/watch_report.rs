@@ -1,0 +1,38 @@
+//! Report of the watch for this deployment, as the command and the console show it.
+
+use std::time::Duration;
+
+use book::{Flaw, Mode};
+use database::Purpose;
+use futures_util::FutureExt as _;
+use watch::{Report, ReportRequest};
+
+use crate::doctor::{self, Scope};
+use crate::failure::Failure;
+use crate::order_location::OrderLocation;
+use crate::servers;
+
+/// Number of orders that each group of a report lists by default.
+pub(crate) const ORDERS_LISTED: u32 = 10;
+
+/// Returns the report about the present or last watch, or `None` if there was none. The findings of `overdue doctor`
+/// count among its obstacles. `within` limits the comparison to the time up to now.
+pub(crate) async fn make(scope: &Scope, within: Option<Duration>, orders_max: u32) -> Result<Option<Report>, Failure> {
+    let client = servers::client(&scope.database, 1, Purpose::Shop)?;
+    let Some(period) = book::watch_period(&client).await? else { return Ok(None) };
+    let orders = OrderLocation::of(&scope.shop)?;
+    if let Some(conflict) = book::order_location_conflict(&client, orders.registered()).await? {
+        return Err(Failure::settings(conflict.to_string()));
+    }
+    let reader = orders.reader(&client);
+    let request = ReportRequest { reader: &reader, tables: orders.tables(), within, orders_max };
+    let mut report = watch::report(period, request).boxed().await?;
+    if report.period.mode() == Mode::Watching {
+        for flaw in doctor::examine(scope, false).boxed().await?.into_flaws() {
+            if !report.obstacles.iter().any(|known: &Flaw| known.problem == flaw.problem) {
+                report.obstacles.push(flaw);
+            }
+        }
+    }
+    Ok(Some(report))
+}

@@ -1,0 +1,149 @@
+use std::collections::HashMap;
+use std::convert::Infallible;
+use std::time::{Duration, Instant};
+
+use book::{
+    BookError, Mode, Obstacle, ObstacleKind, OrderBook as _, PendingOrder, PostgresBook, WatchLog, WatchPeriod,
+    watch_period,
+};
+use order::{Deadline, OrderId};
+use trace::Throttle;
+
+use crate::{OrderReader, WatchingBook};
+
+/// Work of the sweep's leader for the watch. After each switch it gives the pending orders timeouts, so that they are on
+/// time with or without a message of the shop. During a watch it lists the pending orders, and reads overdue ones again
+/// until the shop has ended them.
+pub struct Follower {
+    reader: OrderReader,
+    log: WatchLog,
+    is_leader: Box<dyn Fn() -> bool + Send + Sync>,
+    /// True if a search finds the pending orders and gives them timeouts.
+    has_search: bool,
+    warnings: Throttle,
+}
+
+/// Time between two looks for orders that are to be read, or for the lead.
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+
+/// Number of orders that are read at a time.
+const READ_MAX: usize = 256;
+
+/// Minimum time between two lists of all pending orders.
+const LIST_EVERY: Duration = Duration::from_secs(5);
+
+/// Share of the time that lists may take from the shop, as its reciprocal.
+const REST_FACTOR: u32 = 50;
+
+impl Follower {
+    /// Returns a follower that starts with [`Follower::run`], and works while `is_leader` returns true. `has_search` is
+    /// true if [`remote::OrderSearch`] runs beside it.
+    #[must_use]
+    pub fn new(reader: OrderReader, has_search: bool, is_leader: impl Fn() -> bool + Send + Sync + 'static) -> Self {
+        let log = WatchLog::new(reader.client().clone());
+        Self { reader, log, is_leader: Box::new(is_leader), has_search, warnings: Throttle::default() }
+    }
+
+    /// Works until the future is dropped. After the switch to closing, it ends once the orders have their timeouts.
+    pub async fn run(self, period: WatchPeriod) {
+        if period.mode() == Mode::Closing {
+            loop {
+                self.lead().await;
+                match self.arm(&period).await {
+                    Ok(()) => return,
+                    Err(error) => self.wait_after(&error).await,
+                }
+            }
+        }
+        tokio::join!(self.list_again_and_again(period), self.read_again_and_again());
+    }
+
+    /// Gives timeouts to the orders that were pending at the switch to closing, unless another leader has done so.
+    async fn arm(&self, period: &WatchPeriod) -> Result<(), BookError> {
+        if watch_period(self.reader.client()).await?.is_some_and(|period| !period.is_armed) {
+            self.log.arm(&self.reader.pending().await?.unwrap_or_default(), period.first_deadline()).await?;
+            self.log.record_armed().await?;
+        }
+        Ok(())
+    }
+
+    async fn list_again_and_again(&self, period: WatchPeriod) -> Infallible {
+        let mut known = HashMap::new();
+        loop {
+            self.lead().await;
+            let begun = Instant::now();
+            match self.list(&period, &mut known).await {
+                Ok(()) => tokio::time::sleep(begun.elapsed().saturating_mul(REST_FACTOR).max(LIST_EVERY)).await,
+                Err(error) => self.wait_after(&error).await,
+            }
+        }
+    }
+
+    /// Records the pending orders that differ from the last list, and whether this database user could close them.
+    async fn list(&self, period: &WatchPeriod, known: &mut HashMap<OrderId, Deadline>) -> Result<(), BookError> {
+        let client = self.reader.client();
+        let problem = PostgresBook::new(client.clone()).closing_problem().await?;
+        self.log.record_closing_problem(problem.as_deref()).await?;
+        if self.has_search {
+            return Ok(());
+        }
+        let Some(pending) = self.reader.pending().await? else { return Ok(()) };
+        let is_new = |order: &&PendingOrder| known.get(&order.id) != Some(&order.deadline);
+        let new: Vec<PendingOrder> = pending.iter().filter(is_new).cloned().collect();
+        // Only the first list gives timeouts, as a switch would. Later orders depend on those of the shop.
+        let is_first = watch_period(client).await?.is_some_and(|period| !period.is_armed);
+        self.log.record_found(&new, &[], is_first.then(|| period.first_deadline())).await?;
+        self.log.record_armed().await?;
+        self.log.record_listed().await?;
+        *known = pending.into_iter().map(|order| (order.id, order.deadline)).collect();
+        Ok(())
+    }
+
+    async fn read_again_and_again(&self) -> Infallible {
+        let book = WatchingBook::new(self.reader.clone());
+        loop {
+            self.lead().await;
+            match self.read(&book).await {
+                Ok(READ_MAX) => {}
+                Ok(_) => tokio::time::sleep(LOOK_EVERY).await,
+                Err(error) => self.wait_after(&error).await,
+            }
+        }
+    }
+
+    /// Reads the orders whose turn has come, which records their state. Returns their number.
+    async fn read(&self, book: &WatchingBook) -> Result<usize, BookError> {
+        let ids = self.log.claim_readings(READ_MAX).await?;
+        let mut parts: Vec<&[OrderId]> = ids.chunks(READ_MAX).collect();
+        while let Some(part) = parts.pop() {
+            match (book.load(part, None).await, part) {
+                (Ok(_), _) => {}
+                (Err(BookError::Refused(detail)), [id]) => {
+                    self.log
+                        .record_obstacles(&[Obstacle { id: id.clone(), kind: ObstacleKind::Order, detail }])
+                        .await?;
+                }
+                (Err(BookError::Refused(_) | BookError::Slow(_)), [_, _, ..]) => {
+                    parts.extend(<[_; 2]>::from(part.split_at(part.len() / 2)));
+                }
+                (Err(error), _) => return Err(error),
+            }
+        }
+        Ok(ids.len())
+    }
+
+    /// Waits until this process leads.
+    async fn lead(&self) {
+        while !(self.is_leader)() {
+            tokio::time::sleep(LOOK_EVERY / 5).await;
+        }
+    }
+
+    /// Reports a failure, and waits before the next attempt.
+    async fn wait_after(&self, error: &BookError) {
+        if let Some(more) = self.warnings.lets_through(&error.to_string()) {
+            tracing::warn!(%error, more, "pending orders cannot be listed or read");
+        }
+        tokio::time::sleep(4 * LOOK_EVERY).await;
+    }
+}

@@ -1,0 +1,136 @@
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use book::{
+    BookError, BookResult, ItemReply, LoadedOrder, OrderBook as _, PendingOrder, PostgresBook, Reply, ServerTime,
+    ShopSearch, WatchLog,
+};
+use database::Client;
+use order::{OrderFacts, OrderId, OrderStatus, PaymentFacts, PaymentState, Prepay};
+use remote::{LoadResult, ReportedOrder, Shop, reply_to_load};
+use time::OffsetDateTime;
+
+/// Access to the orders that can only read them.
+#[derive(Clone)]
+pub struct OrderReader {
+    client: Client,
+    place: Place,
+}
+
+#[derive(Clone)]
+enum Place {
+    /// Overdue's tables, or views.
+    Postgres(PostgresBook),
+    /// Service or database of the shop.
+    Shop(Arc<dyn Shop>),
+}
+
+/// Start of a trade for which the shop reports no time. The watch replaces it by the time at which it first saw the order.
+pub(crate) const UNKNOWN_START: OffsetDateTime = OffsetDateTime::UNIX_EPOCH;
+
+/// Number of pending orders that one statement lists.
+const PAGE_ORDERS: usize = 4096;
+
+impl OrderReader {
+    /// Returns a reader of this shop's orders, or, without one, of those in the database of `client`.
+    #[must_use]
+    pub fn new(client: &Client, shop: Option<Arc<dyn Shop>>) -> Self {
+        let place = shop.map_or_else(|| Place::Postgres(PostgresBook::new(client.clone())), Place::Shop);
+        Self { client: client.clone(), place }
+    }
+
+    /// Returns the connections to Overdue's own database.
+    pub(crate) fn client(&self) -> &Client {
+        &self.client
+    }
+
+    /// Returns true if the orders are in PostgreSQL.
+    pub(crate) fn is_local(&self) -> bool {
+        matches!(self.place, Place::Postgres(_))
+    }
+
+    /// Reads orders as an order book loads them, but writes no row about them.
+    pub(crate) async fn read(&self, ids: &[OrderId], gateway: Option<&str>) -> BookResult<LoadedOrder> {
+        let shop = match &self.place {
+            Place::Postgres(book) => return book.load(ids, gateway).await,
+            Place::Shop(shop) => shop,
+        };
+        let (now, mut results) = shop.load(ids).await?;
+        let time = ServerTime::from(now);
+        let lacks_payments =
+            |id: &&OrderId| matches!(results.get(*id), Some(Ok(LoadResult::Order(order))) if order.payments.is_empty());
+        let without_payments: Vec<&OrderId> = ids.iter().filter(lacks_payments).collect();
+        let defaults = WatchLog::new(self.client.clone()).default_gateways(&without_payments).await?;
+        let item = |id: &OrderId| match results.remove(id) {
+            Some(Ok(LoadResult::Order(order))) => (id.clone(), ItemReply::Done(loaded(id, order, &defaults))),
+            other => (id.clone(), reply_to_load(other)),
+        };
+        Ok(Reply { time, items: ids.iter().map(item).collect() })
+    }
+
+    /// Returns an ID that was read before in the spelling of the shop.
+    pub(crate) fn stored_id(&self, id: &OrderId) -> OrderId {
+        match &self.place {
+            Place::Postgres(book) => book.stored_id(id),
+            Place::Shop(_) => id.clone(),
+        }
+    }
+
+    /// Returns all pending orders, or `None` if the shop cannot list them.
+    pub(crate) async fn pending(&self) -> Result<Option<Vec<PendingOrder>>, BookError> {
+        if let Place::Shop(shop) = &self.place {
+            return shop.pending().await;
+        }
+        let (search, mut orders, mut after) = (ShopSearch::new(self.client.clone()), Vec::new(), None);
+        loop {
+            let (page, next) = search.pending(after.as_ref(), PAGE_ORDERS).await?;
+            orders.extend(page.into_iter().filter(|order| !order.deadline.is_never()));
+            after = next;
+            if after.is_none() {
+                return Ok(Some(orders));
+            }
+        }
+    }
+
+    /// As [`book::OrderBook::is_paid_after_close`], for refunds that began before the watch.
+    pub(crate) async fn is_paid_after_close(&self, id: &OrderId) -> Result<bool, BookError> {
+        if !matches!(&self.place, Place::Shop(shop) if !shop.remembers_closes()) {
+            return Ok(false);
+        }
+        let order = self.read(std::slice::from_ref(id), None).await?.items.remove(id);
+        Ok(matches!(order, Some(ItemReply::Done(order)) if order.facts.status == OrderStatus::Paid))
+    }
+
+    /// Checks that orders can be read, and returns the time of their place.
+    pub(crate) async fn ready(&self) -> Result<ServerTime, BookError> {
+        match &self.place {
+            Place::Postgres(book) => book.ready_to_load().await,
+            Place::Shop(shop) => shop.ready().await.map(ServerTime::from),
+        }
+    }
+}
+
+/// Returns an order of the shop with its trades. `defaults` has the gateways of orders without a reported payment.
+fn loaded(id: &OrderId, order: ReportedOrder, defaults: &HashMap<String, String>) -> LoadedOrder {
+    let ReportedOrder { status, deadline, revision, amount, created_at, payments } = order;
+    let trade = |gateway: String, trade_no: Option<String>, prepay, begun_at: Option<OffsetDateTime>| PaymentFacts {
+        gateway,
+        trade_no: trade_no.unwrap_or_else(|| id.to_string()),
+        amount: amount.clone(),
+        prepay,
+        created_at: begun_at.or(created_at).unwrap_or(UNKNOWN_START),
+        not_found_at: None,
+        payable_until: None,
+        state: PaymentState::Open,
+    };
+    let mut trades: Vec<PaymentFacts> = Vec::new();
+    for payment in payments.into_iter().filter(|payment| payment.gateway != "none") {
+        let payment = trade(payment.gateway, payment.trade_no, payment.prepay, payment.begun_at);
+        if !trades.iter().any(|known| known.is_of_trade(&payment)) {
+            trades.push(payment);
+        }
+    }
+    trades.extend(defaults.get(id.as_str()).map(|gateway| trade(gateway.clone(), None, Prepay::Attempted, None)));
+    let facts = OrderFacts { status, deadline, payments: trades };
+    LoadedOrder { facts, revision: Some(revision), hold: None, trades: Vec::new() }
+}

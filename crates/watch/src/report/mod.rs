@@ -1,0 +1,81 @@
+//! Report of the watch: what it has recorded, the pending orders as they are now, a sample of the stock, and all that
+//! speaks against switching over.
+
+mod obstacles;
+mod pending_orders;
+mod stock_sample;
+
+use std::time::Duration;
+
+use book::{BookError, Comparison, Flaw, Mode, WatchPeriod};
+use mysql::ShopDatabase;
+use serde::Serialize;
+use time::OffsetDateTime;
+
+pub use self::pending_orders::PendingOrders;
+pub use self::stock_sample::{SampledChange, StockSample};
+use crate::OrderReader;
+
+/// Answers to the questions of a shop that has let Overdue watch.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+pub struct Report {
+    /// Start and end of the watch.
+    #[serde(flatten)]
+    pub period: WatchPeriod,
+    /// Time before which orders are left out of the comparison. `None` means the whole watch.
+    #[serde(with = "time::serde::rfc3339::option")]
+    pub since: Option<OffsetDateTime>,
+    /// Orders that are pending now. `None` if the watch has ended, or the shop cannot list them.
+    pub pending: Option<PendingOrders>,
+    /// Decisions of the watch beside what the shop did.
+    #[serde(flatten)]
+    pub comparison: Comparison,
+    /// Changes that closes would make. `None` if the watch has ended.
+    pub stock: Option<StockSample>,
+    /// Everything that speaks against switching over. Empty if the watch has ended.
+    pub obstacles: Vec<Flaw>,
+    /// Advice of the shop file on how to turn off the shop's own timeout.
+    pub own_timeout: Option<String>,
+}
+
+/// Extent of a report.
+#[derive(Clone, Copy)]
+pub struct ReportRequest<'a> {
+    /// Access to the orders.
+    pub reader: &'a OrderReader,
+    /// Database of the shop, if it has the orders.
+    pub tables: Option<&'a ShopDatabase>,
+    /// Time up to now whose orders are compared. `None` means the whole watch.
+    pub within: Option<Duration>,
+    /// Maximum number of orders that each group lists.
+    pub orders_max: u32,
+}
+
+/// Makes the report about this watch. It changes nothing; closes in the shop's MySQL are tried and rolled back.
+///
+/// # Errors
+/// [`BookError`] if Overdue's own database cannot be queried. A shop that cannot be reached is an obstacle.
+pub async fn report(period: WatchPeriod, request: ReportRequest<'_>) -> Result<Report, BookError> {
+    let ReportRequest { reader, tables, within, orders_max } = request;
+    let since = within.map(|within| period.ended_at.unwrap_or_else(OffsetDateTime::now_utc) - within);
+    let comparison = book::compare(reader.client(), since, orders_max).await?;
+    let own_timeout = tables.and_then(ShopDatabase::own_timeout).map(str::to_owned);
+    let mut report =
+        Report { period, since, pending: None, comparison, stock: None, obstacles: Vec::new(), own_timeout };
+    if report.period.mode() == Mode::Closing {
+        return Ok(report);
+    }
+    match pending_orders::count(reader).await {
+        Ok(pending) => report.pending = pending,
+        Err(error) => {
+            let advice = "check that this command has the settings of the processes, and reaches the shop";
+            report.obstacles.push(Flaw::new("pending orders", format!("cannot be listed: {error}"), advice));
+        }
+    }
+    let has_pending = report.pending.as_ref().is_some_and(|pending| pending.in_shop > 0);
+    let (stock, flaws) = stock_sample::take(reader, tables, has_pending).await;
+    report.stock = Some(stock);
+    let found = obstacles::find(&report);
+    report.obstacles.extend(found.into_iter().chain(flaws));
+    Ok(report)
+}

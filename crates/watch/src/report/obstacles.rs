@@ -1,0 +1,145 @@
+//! Facts of a report that speak against switching over.
+
+use book::{Comparison, Flaw, OrderGroup};
+
+use super::Report;
+
+/// Delay of closes, in seconds, from which something is too slow.
+const SLOW_S: f64 = 10.0;
+
+/// Number of paid orders of which a gateway must know at least one. Single ones may have been paid in another way.
+const PAID_ORDERS_MIN: i64 = 5;
+
+/// Returns the obstacles that the figures of a report show.
+pub(super) fn find(report: &Report) -> Vec<Flaw> {
+    let mut found = of_search(report);
+    found.extend(of_groups(&report.comparison));
+    let Comparison { would_close, direct_delays, paid_queried, paid_confirmed, .. } = &report.comparison;
+    if would_close.count == 0 {
+        let advice = "let it watch longer. If the shop's own job always comes first, make that later than the deadline";
+        found.push(Flaw::new("the watch", "has not seen an order that it would close", advice));
+    }
+    if let Some(delays) = direct_delays.filter(|delays| delays.p99_s > SLOW_S) {
+        let problem = format!("would be slow: one in a hundred comes {:.0} s or more after its deadline", delays.p99_s);
+        let advice = "look for slow statements and outages in the log of the worker";
+        found.push(Flaw::new("closes", problem, advice));
+    }
+    if *paid_queried >= PAID_ORDERS_MIN && *paid_confirmed == 0 {
+        let problem = format!("have none of the trades of {paid_queried} paid orders, so paid orders could close");
+        let advice = "compare the trade numbers and the merchant account with the gateway's back office";
+        found.push(Flaw::new("payment gateways", problem, advice));
+    }
+    if let Some(problem) = &report.period.closing_problem {
+        let advice = "grant the rights of docs/database-roles.sql, and make the views updatable (docs/own-tables.md)";
+        found.push(Flaw::new("the database user of the sweep", format!("cannot close orders: {problem}"), advice));
+    }
+    found
+}
+
+fn of_search(report: &Report) -> Vec<Flaw> {
+    let advice = "start a process with the role sweep; if one runs, its log has the cause";
+    match &report.pending {
+        Some(pending) if pending.missed > 0 => {
+            vec![Flaw::new("overdue orders", format!("{} were not found by the watch", pending.missed), advice)]
+        }
+        Some(_) if !report.period.is_listed => {
+            vec![Flaw::new("the watch", "has not listed all pending orders yet", advice)]
+        }
+        _ => Vec::new(),
+    }
+}
+
+fn of_groups(comparison: &Comparison) -> Vec<Flaw> {
+    let groups = [
+        (
+            &comparison.paid_afterwards,
+            "would have been closed, and were paid afterwards",
+            "give customers more time, or exclude such orders from those that count as pending; or accept these lost sales",
+        ),
+        (
+            &comparison.without_timeout,
+            "came due without a message, so only the sweep would close them, a minute or two late",
+            "create a timeout with each order (docs/contract.md)",
+        ),
+        (&comparison.would_park, "would need an operator", "correct the cause; docs/runbook.md explains the reasons"),
+        (
+            &comparison.unanswered,
+            "got no usable answer from their payment gateway",
+            "check the gateway's settings, and that this machine reaches it",
+        ),
+        (
+            &comparison.undecided,
+            "have no decision ten minutes after their deadline",
+            "start worker and sweep; if they run, their logs name the orders that they cannot settle",
+        ),
+    ];
+    let flaw = |(group, problem, advice): (&OrderGroup, &str, &str)| {
+        let example = group.orders.first().map(|order| match &order.problem {
+            Some(problem) => format!(" (order {}: {problem})", order.id),
+            None => format!(" (such as order {})", order.id),
+        });
+        Flaw::new("orders", format!("{} {problem}{}", group.count, example.unwrap_or_default()), advice)
+    };
+    groups.into_iter().filter(|(group, ..)| group.count > 0).map(flaw).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use book::{Delays, WatchPeriod};
+    use time::OffsetDateTime;
+
+    use super::*;
+    use crate::PendingOrders;
+
+    /// Returns the report of a shop whose own job has faults, and with which Overdue has none.
+    fn good() -> Report {
+        let some = || OrderGroup { count: 3, orders: Vec::new() };
+        let period = WatchPeriod {
+            begun_at: OffsetDateTime::UNIX_EPOCH,
+            ended_at: None,
+            closed_at_once: None,
+            held: None,
+            is_first: true,
+            is_armed: true,
+            is_listed: true,
+            closing_problem: None,
+        };
+        let comparison = Comparison {
+            would_close: some(),
+            never_closed: some(),
+            closed_although_paid: some(),
+            missed_payments: some(),
+            direct_delays: Some(Delays { p50_s: 0.01, p99_s: 0.1, max_s: 60.0 }),
+            paid_queried: 100,
+            paid_confirmed: 1,
+            ..Comparison::default()
+        };
+        let pending = Some(PendingOrders { in_shop: 5, seen: 4, held: 2, ..PendingOrders::default() });
+        Report { period, since: None, pending, comparison, stock: None, obstacles: Vec::new(), own_timeout: None }
+    }
+
+    #[test]
+    fn each_obstacle_is_named_and_faults_of_the_shops_job_are_none() {
+        assert_eq!(find(&good()), []);
+        type Change = fn(&mut Report);
+        let cases: [(&str, Change); 11] = [
+            ("has not seen an order", |report| report.comparison.would_close.count = 0),
+            ("paid afterwards", |report| report.comparison.paid_afterwards.count = 1),
+            ("without a message", |report| report.comparison.without_timeout.count = 1),
+            ("need an operator", |report| report.comparison.would_park.count = 1),
+            ("no usable answer", |report| report.comparison.unanswered.count = 1),
+            ("no decision", |report| report.comparison.undecided.count = 1),
+            ("slow", |report| report.comparison.direct_delays.as_mut().unwrap().p99_s = 11.0),
+            ("none of the trades", |report| report.comparison.paid_confirmed = 0),
+            ("cannot close", |report| report.period.closing_problem = Some("permission denied".to_owned())),
+            ("not found by the watch", |report| report.pending.as_mut().unwrap().missed = 1),
+            ("not listed", |report| report.period.is_listed = false),
+        ];
+        for (words, change) in cases {
+            let mut report = good();
+            change(&mut report);
+            let found = find(&report);
+            assert!(found.len() == 1 && found[0].problem.contains(words), "{words}: {found:?}");
+        }
+    }
+}

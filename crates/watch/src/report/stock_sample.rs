@@ -1,0 +1,112 @@
+use book::{BookError, Flaw, SampledItem};
+use database::Client;
+use mysql::{Finding, RowChange, RowChangeKind, ShopDatabase};
+use serde::Serialize;
+
+use crate::OrderReader;
+
+/// Changes that the closes of some orders would make.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum StockSample {
+    /// The changes, by order. The list is empty if the orders have no items.
+    Changes(Vec<SampledChange>),
+    /// There is no order to try.
+    NoOrders,
+    /// The shop's service changes the stock, so Overdue cannot see it.
+    InService,
+    /// No close could be tried, and the obstacles give the reason.
+    Failed,
+}
+
+/// Change of one value.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct SampledChange {
+    /// ID of the order, or several IDs if the orders have a common trade.
+    pub order: String,
+    /// Table and key of the row.
+    pub row: String,
+    /// Name of the column.
+    pub column: String,
+    /// Values before and after, such as `4 -> 2`, or the difference if the shop has ended the order, such as `+2`.
+    pub change: String,
+}
+
+/// Number of orders in PostgreSQL that are sampled.
+const ORDERS_MAX: u32 = 5;
+
+/// Returns the sample, and the faults that it has shown.
+pub(super) async fn take(
+    reader: &OrderReader,
+    tables: Option<&ShopDatabase>,
+    has_pending: bool,
+) -> (StockSample, Vec<Flaw>) {
+    let taken = match tables {
+        Some(tables) if has_pending => of_shop_tables(reader.client(), tables).await,
+        None if reader.is_local() => of_postgres(reader.client(), has_pending).await.map_err(|error| error.to_string()),
+        Some(_) => Ok((StockSample::NoOrders, Vec::new())),
+        None => Ok((StockSample::InService, Vec::new())),
+    };
+    taken.unwrap_or_else(|error| {
+        let advice = "run this command as a user who may read the items and the stock";
+        (StockSample::Failed, vec![Flaw::new("stock", format!("cannot be sampled: {error}"), advice)])
+    })
+}
+
+async fn of_postgres(client: &Client, has_pending: bool) -> Result<(StockSample, Vec<Flaw>), BookError> {
+    let (mut changes, mut flaws) = (Vec::new(), Vec::new());
+    let items = book::stock_sample(client, ORDERS_MAX).await?;
+    if items.is_empty() && !has_pending {
+        return Ok((StockSample::NoOrders, flaws));
+    }
+    for SampledItem { order, sku, quantity, stock, problem } in items {
+        let (available, reserved) = match stock {
+            Some([available, then, reserved, left]) => {
+                (format!("{available} -> {then}"), format!("{reserved} -> {left}"))
+            }
+            None => (format!("+{quantity}"), format!("-{quantity}")),
+        };
+        for (column, change) in [("available", available), ("reserved", reserved)] {
+            let (order, row, column) = (order.clone(), format!("inventory {sku}"), column.to_owned());
+            changes.push(SampledChange { order, row, column, change });
+        }
+        let advice = "have the shop reserve the items of each pending order, or correct the views (docs/own-tables.md)";
+        flaws.extend(problem.map(|problem| Flaw::new(format!("SKU {sku} of order {order}"), problem, advice)));
+    }
+    Ok((StockSample::Changes(changes), flaws))
+}
+
+/// Closes some orders as `overdue shop check` does, in transactions that are rolled back.
+async fn of_shop_tables(client: &Client, tables: &ShopDatabase) -> Result<(StockSample, Vec<Flaw>), String> {
+    let gateways = book::registered_gateways(client).await.map_err(|error| error.to_string())?;
+    let gateways: Vec<String> = gateways.into_iter().map(|gateway| gateway.name).collect();
+    let report = tables.try_closes(&gateways).await.map_err(|error| error.to_string())?;
+    let mut changes = Vec::new();
+    for trial in report.trials.iter().filter(|trial| !trial.is_payment) {
+        let order = trial.ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+        changes.extend(trial.changes.iter().flat_map(|row| changes_of_row(&order, row)));
+    }
+    let flaw = |Finding { place, problem, advice, .. }| {
+        let place: String = Option::map_or_else(place, String::new, |place| format!("{place}: "));
+        Flaw::new(format!("the shop's database at {}", tables.address()), format!("{place}{problem}"), advice)
+    };
+    let flaws = report.findings.into_iter().filter(|finding| finding.is_fault).map(flaw).collect();
+    Ok((if changes.is_empty() { StockSample::Failed } else { StockSample::Changes(changes) }, flaws))
+}
+
+fn changes_of_row(order: &str, RowChange { table, key, kind, columns }: &RowChange) -> Vec<SampledChange> {
+    let text = |value: &Option<String>| value.clone().unwrap_or_else(|| "null".to_owned());
+    let change = |(column, before, after): &(String, Option<String>, Option<String>)| SampledChange {
+        order: order.to_owned(),
+        row: format!("{table} {key}"),
+        column: column.clone(),
+        change: match kind {
+            // The rows of a view have no key, and are only counted.
+            RowChangeKind::Changed if key.is_empty() => text(after),
+            RowChangeKind::Changed => format!("{} -> {}", text(before), text(after)),
+            RowChangeKind::Added => format!("new: {}", text(after)),
+            RowChangeKind::Deleted => format!("deleted: {}", text(before)),
+        },
+    };
+    columns.iter().map(change).collect()
+}
