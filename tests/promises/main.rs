@@ -62,6 +62,7 @@ mod tracing;
 mod under_fire;
 mod unfinished_trades;
 mod upgrades;
+mod watch;
 mod watching;
 mod webhooks;
 mod wechat;

@@ -219,12 +219,16 @@ pub(crate) const NOTHING_FOR_PUBLIC: &str = "revoke execute on all functions in 
     do $$ begin execute format('revoke all on database %I from public', current_database()); end $$";
 
 /// Functions that only functions with the rights of their owner call.
-const INNER_FUNCTIONS: [&str; 8] = [
+const INNER_FUNCTIONS: [&str; 12] = [
+    "overdue_begin_watch",
     "overdue_caller",
+    "overdue_end_watch",
+    "overdue_guard_tables",
     "overdue_has_moved_stock",
     "overdue_knows",
     "overdue_move_trades",
     "overdue_needed",
+    "overdue_refuse_while_watching",
     "overdue_replace_account",
     "overdue_restores",
     "overdue_return_sold",

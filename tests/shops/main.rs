@@ -17,3 +17,4 @@ mod read_ahead;
 mod scans;
 mod search;
 mod shop;
+mod watch;

@@ -24,6 +24,7 @@ mod servers;
 mod shop_service;
 mod table_reads;
 mod vhosts;
+mod watch;
 mod world;
 
 pub use cluster::Cluster;
@@ -46,4 +47,5 @@ pub use resolver::use_own_resolver;
 pub use servers::{env, management, put_servers_back, set_consumer_timeout, use_servers, with_servers_put_back};
 pub use shop_service::{Fault, SHOP_KEY, ShopOrder, ShopService};
 pub use table_reads::read_by;
+pub use watch::WatchReport;
 pub use world::{Gate, Roles, World};

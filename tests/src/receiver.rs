@@ -16,6 +16,8 @@ pub struct Receiver {
 /// What it was sent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Received {
+    /// Path and query.
+    pub target: String,
     /// By their names in small letters.
     pub headers: Vec<(String, String)>,
     /// The bytes.
@@ -27,6 +29,8 @@ pub struct Received {
 pub enum Reply {
     /// With a status, some headers, and after a while.
     Status(u16, Vec<(&'static str, String)>, Duration),
+    /// With a status, some headers and a body.
+    Body(u16, Vec<(String, String)>, Vec<u8>),
     /// It hangs up without a word.
     HangsUp,
     /// With 200 and a body that has no end.
@@ -67,7 +71,13 @@ impl Receiver {
     /// Where it listens.
     #[must_use]
     pub fn url(&self) -> String {
-        format!("http://{}/hooks?key=of-the-shop", self.address)
+        self.url_of("/hooks?key=of-the-shop")
+    }
+
+    /// Returns the URL of a path.
+    #[must_use]
+    pub fn url_of(&self, path: &str) -> String {
+        format!("http://{}{path}", self.address)
     }
 
     /// From now on it answers like this.
@@ -149,6 +159,11 @@ async fn answer(stream: &mut TcpStream, reply: Reply) -> bool {
             let text = format!("HTTP/1.1 {status} X\r\ncontent-length: 0\r\n{headers}\r\n");
             stream.write_all(text.as_bytes()).await.is_ok()
         }
+        Reply::Body(status, headers, body) => {
+            let headers: String = headers.iter().map(|(name, value)| format!("{name}: {value}\r\n")).collect();
+            let head = format!("HTTP/1.1 {status} X\r\ncontent-length: {}\r\n{headers}\r\n", body.len());
+            stream.write_all(&[head.into_bytes(), body].concat()).await.is_ok()
+        }
         Reply::Floods => {
             let head = "HTTP/1.1 200 OK\r\ncontent-length: 1073741824\r\n\r\n";
             if stream.write_all(head.as_bytes()).await.is_err() {
@@ -186,7 +201,7 @@ async fn request(stream: &mut TcpStream, bytes: &mut Vec<u8>) -> Option<Received
     }
     let body = bytes[end..end + length].to_vec();
     bytes.drain(..end + length);
-    Some(Received { headers, body })
+    Some(Received { target: head.split(' ').nth(1)?.to_owned(), headers, body })
 }
 
 fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {

@@ -14,6 +14,8 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 use tokio::sync::Notify;
 
+use crate::{Receiver, Reply};
+
 /// The name and the value of the secret. Known to everybody: it guards nothing.
 pub const SHOP_KEY: (&str, &str) = ("shop", "a-shops-secret-that-guards-nothing");
 
@@ -119,6 +121,25 @@ impl ShopService {
             transaction_id: None,
         };
         state.orders.insert(id.to_owned(), order);
+    }
+
+    /// Serves the contract over HTTP below `/shop`, until the result is dropped.
+    pub async fn listen(&self) -> Receiver {
+        let (shop, server) = (self.clone(), Receiver::start().await);
+        server.answers(move |received| {
+            let headers = received.headers.iter();
+            let request = headers.fold(Request::builder(), |request, (name, value)| request.header(name, value));
+            let request = request.body(received.body.clone()).expect("a request");
+            let Ok(answer) = shop.answer(received.target.trim_start_matches("/shop"), &request) else {
+                return Reply::HangsUp;
+            };
+            let headers = answer
+                .headers()
+                .keys()
+                .map(|name| (name.to_string(), header(answer.headers(), name.as_str()).to_owned()));
+            Reply::Body(answer.status().as_u16(), headers.collect(), answer.body().clone())
+        });
+        server
     }
 
     /// Changes an order as the shop itself does.

@@ -6,7 +6,7 @@ mod broker;
 use std::path::PathBuf;
 use std::time::Instant;
 
-use tests::{Customers, Process, Shop, World, env};
+use tests::{Customers, Process, Shop, World, env, eventually};
 use tokio::process::Command;
 
 /// One of the two versions.
@@ -96,6 +96,34 @@ async fn two_versions_work_side_by_side_and_either_may_be_the_last() {
     this.does(&world, &["audit"]).await;
     assert_eq!(world.number("select count(*) from parked").await, 0);
     println!("{} orders, all closed once; both versions find the books clean", orders.len());
+    old.stop().await;
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn of_two_versions_the_one_before_closes_nothing_during_a_watch() {
+    let before = Version { name: "the version before", program: env("OVERDUE_TEST_VERSION_BEFORE").into() };
+    let world = World::new().await;
+    world.stock("tea", 10).await;
+    let old = before.starts(&world).await;
+    eventually("it has a heartbeat", async || world.number("select count(*) from processes").await == 1).await;
+    assert_eq!(world.overdue(&["run", "--watch"]).await.status.code(), Some(2), "no watch begins beside it");
+
+    // The old process misses the switch, as if it had been cut off.
+    world.execute("select overdue_begin_watch()").await;
+    let order = world.overdue_order("tea").await;
+    world.foreign().await.due_now(order.id.as_str().as_bytes()).await;
+    old.says("Overdue only watches").await;
+    old.kill().await;
+    assert_eq!((world.status(&order.id).await.as_str(), world.shelf("tea").await), ("pending", (9, 1)));
+    for arguments in [&["run"][..], &["order", "cancel", order.id.as_str()]] {
+        let output = before.command(&world, arguments).output().await.expect("the program runs");
+        assert_eq!(output.status.code(), Some(4), "{output:?}");
+    }
+
+    world.execute("select overdue_end_watch()").await;
+    let old = before.starts(&world).await;
+    world.becomes(&order.id, "closed").await;
     old.stop().await;
     world.close().await;
 }

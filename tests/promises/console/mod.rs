@@ -5,4 +5,4 @@ mod below_a_path;
 mod extra;
 mod pages;
 mod processes;
-mod stage;
+pub(crate) mod stage;

@@ -73,6 +73,7 @@ async fn of_postgres(client: &Client, has_pending: bool) -> Result<(StockSample,
         let advice = "have the shop reserve the items of each pending order, or correct the views (docs/own-tables.md)";
         flaws.extend(problem.map(|problem| Flaw::new(format!("SKU {sku} of order {order}"), problem, advice)));
     }
+    flaws.dedup_by(|one, other| one.problem == other.problem);
     Ok((StockSample::Changes(changes), flaws))
 }
 

@@ -1,0 +1,119 @@
+//! The watch over views and over a service of the shop. `tests/shops/watch.rs` has that over MySQL.
+
+use gateway_sim::State;
+use serde_json::json;
+use tests::{Process, SHOP_KEY, ShopService, WatchReport, World, eventually, impatient_command, simulator};
+use tokio::process::Command;
+
+use super::{SWEEPING, has_listed, has_recorded};
+use crate::own_tables::{order, world_over};
+use crate::rights::DatabaseRoles;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn views_are_watched_by_users_who_may_only_read_them() {
+    let world = world_over("bigint").await;
+    world.execute("create index on shop.orders (state, (pay_until at time zone 'UTC'), (no::text))").await;
+    let roles = DatabaseRoles::create(&world).await;
+    let worker = format!("{}_worker", world.vhost);
+    world.execute(&format!("revoke update on orders, inventory from {worker}")).await;
+    let [unpaid, closed, later] =
+        [order(&world, "1", -60).await, order(&world, "2", -60).await, order(&world, "3", 3600).await];
+    let before = world.digests().await;
+    let start = |role, only, mode| roles.start(role, &[&["run", "--only", only, mode], &SWEEPING[..]].concat());
+    let processes = [start("worker", "worker,sweep", "--watch"), start("relay", "relay", "--watch")];
+    has_recorded(&world, 2, "decision = 'close'").await;
+    has_recorded(&world, 3, "has_timeout").await;
+    for command in [&["stock", "add", "tea", "1"][..], &["order", "cancel", later.as_str()]] {
+        let output = world.overdue(command).await;
+        assert!(String::from_utf8_lossy(&output.stderr).contains(book::WATCHING), "{output:?}");
+    }
+    let mut command = world.command(&["watch"]);
+    command.env("OVERDUE_DATABASE_URL", roles.url("operator"));
+    let report = WatchReport::of(command).await;
+    assert!(report.has("would_close", &[unpaid.as_str(), closed.as_str()]), "{report:#?}");
+    assert!(report.obstacles().contains("cannot close orders: permission denied"), "{}", report.obstacles());
+    assert_eq!(report.0["stock"]["changes"][0]["change"], "87 -> 88");
+    assert_eq!(world.digests().await, before);
+
+    // A job that stores no time of its close.
+    world.execute("update shop.orders set state = 'closed' where no = 2").await;
+    world.execute("update shop.stock set available = available + 1, reserved = reserved - 1").await;
+    has_recorded(&world, 1, "status = 'closed' and ended_at > decided_at").await;
+    world.execute(&format!("grant update on orders, inventory to {worker}")).await;
+    let problems = "select count(closing_problem) from watch_mode";
+    eventually("the rights are found", async || world.number(problems).await == 0).await;
+    for process in processes {
+        process.stop().await;
+    }
+    let process = start("worker", "worker,sweep", "--watch=false");
+    world.becomes(&unpaid, "closed").await;
+    let available = world.number("select available::bigint from inventory").await;
+    assert_eq!((world.status(&later).await.as_str(), available), ("pending", 89));
+    process.stop().await;
+    roles.drop().await;
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_service_is_only_read_and_its_orders_get_no_rows_until_the_switch() {
+    let (world, simulator, shop) = (World::new().await, simulator().await, ShopService::default());
+    let server = shop.listen().await;
+    let of_shop = |mut command: Command| {
+        command.env("OVERDUE_SHOP_URL", server.url_of("/shop")).env("OVERDUE_SHOP_KEY_ID", SHOP_KEY.0);
+        command.env("OVERDUE_SHOP_SECRET", SHOP_KEY.1);
+        command
+    };
+    let start = |mode: &str| -> Process {
+        let mut command = of_shop(impatient_command(&world, &simulator, "relay,worker,sweep"));
+        command.args([mode, "--gateway", "wechat"]);
+        world.start_command(command)
+    };
+    // Orders without a reported payment are paid at the default gateway under their ID.
+    for (id, due_in_s) in
+        [("unpaid-1", -1), ("missed-1", -1), ("closed-1", -1), ("old-order", -7200), ("later-1", 3600)]
+    {
+        shop.order(id, due_in_s);
+        simulator.ledger().open(id, 1999, "CNY");
+    }
+    assert!(simulator.ledger().pay("missed-1") && simulator.ledger().pay("closed-1"));
+    shop.order("in-cash", -1);
+    shop.change("in-cash", |order| order.payments = json!([{ "gateway": "none" }]));
+    let before = world.digests().await;
+    let process = start("--watch");
+    has_listed(&world).await;
+    has_recorded(&world, 4, "decision is not null").await;
+    shop.change("closed-1", |order| order.status = "closed".to_owned());
+    let _ = shop.forget("in-cash");
+    has_recorded(&world, 2, "status in ('closed', 'deleted')").await;
+
+    let report = WatchReport::of(of_shop(world.command(&["watch"]))).await;
+    assert!(
+        report.has("would_close", &["unpaid-1", "in-cash"]) && report.has("also_closed", &["in-cash"]),
+        "{report:#?}"
+    );
+    assert!(
+        report.has("closed_although_paid", &["closed-1"]) && report.has("missed_payments", &["missed-1"]),
+        "{report:#?}"
+    );
+    let pending = json!({ "in_shop": 4, "seen": 4, "with_timeout": 3, "missed": 0, "close_at_once": 2, "held": 1 });
+    assert_eq!((&report.0["pending"], report.obstacles().as_str()), (&pending, ""));
+    process.stop().await;
+    assert_eq!((shop.calls("/orders/settle"), shop.calls("/orders/note")), (0, 0));
+    assert_eq!(simulator.ledger().trade("unpaid-1").unwrap().state, State::NotPaid);
+    assert_eq!(world.digests().await, before);
+
+    let process = start("--watch=false");
+    process.says("2 orders were due in the last hour and close at once; 1 are older").await;
+    let ended = || (shop.status("unpaid-1"), shop.status("missed-1")) == ("closed".to_owned(), "paid".to_owned());
+    eventually("both are settled", async || ended()).await;
+    eventually("the old one is held", async || {
+        world.number("select count(*) from orders where id = 'old-order'").await == 1
+    })
+    .await;
+    let output = world.overdue(&["order", "close-old"]).await;
+    assert!(String::from_utf8_lossy(&output.stdout).contains("close 1 orders"), "{output:?}");
+    eventually("the old one closes", async || shop.status("old-order") == "closed").await;
+    assert_eq!(shop.status("later-1"), "pending");
+    process.stop().await;
+    world.close().await;
+}

@@ -1,0 +1,142 @@
+//! `overdue watch` and its page tell where Overdue and the shop's own job differ, and what would stop Overdue.
+
+use std::time::Duration;
+
+use gateway_sim::{Mishap, State};
+use tests::{World, eventually, impatient_command, simulator};
+
+use super::{SWEEPING, close_by_job, has_listed, has_recorded, insert_order, report, watching};
+use crate::console::stage::Stage;
+
+/// Returns the exit code and the text of `overdue watch`.
+async fn text(world: &World) -> (Option<i32>, String) {
+    let output = world.overdue(&["watch"]).await;
+    (output.status.code(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_difference_to_the_shops_job_is_reported_with_its_order() {
+    let (world, simulator) = (World::new().await, simulator().await);
+    world.stock("tea", 100).await;
+    assert!(matches!(text(&world).await, (Some(1), text) if text.contains("never watched")));
+    let mut command = impatient_command(&world, &simulator, "relay,worker,sweep");
+    command.arg("--watch");
+    let process = world.start_command(command);
+    has_listed(&world).await;
+    world.watch_began_yesterday().await;
+    let mut ids = Vec::new();
+    for _ in 0..6 {
+        ids.push(world.order_at_gateway(&simulator, &[]).await.id.to_string());
+    }
+    let [closed, forgotten, closed_paid, paid_late, paid_after_close, missed] =
+        std::array::from_fn(|n| ids[n].as_str());
+    world.execute("update orders set payment_deadline = now() + interval '1 hour'").await;
+    has_recorded(&world, 6, "status = 'pending'").await;
+    assert!(simulator.ledger().pay(closed_paid) && simulator.ledger().pay(missed));
+    world.execute("update orders set payment_deadline = now() - interval '5 minutes'").await;
+    has_recorded(&world, 6, "decision is not null").await;
+
+    for id in [paid_late, paid_after_close] {
+        assert!(simulator.ledger().pay(id), "the trade is still open");
+    }
+    world.execute(&format!("update orders set status = 'paid', paid_at = now() where id = '{paid_late}'")).await;
+    world.execute("update inventory set reserved = reserved - 1").await;
+    for id in [closed, closed_paid, paid_after_close] {
+        close_by_job(&world, id).await;
+    }
+    // Minutes pass, after which orders are read again.
+    world.execute("update watched_orders set next_read_at = now()").await;
+    has_recorded(&world, 4, "transaction_id is not null").await;
+    has_recorded(&world, 2, "status = 'pending'").await;
+    eventually("the job is overdue, too", async || report(&world).await.has("never_closed", &[forgotten])).await;
+
+    let report = report(&world).await;
+    assert!(report.has("would_close", &[closed, forgotten, paid_late, paid_after_close]), "{report:#?}");
+    assert!(report.has("also_closed", &[closed, paid_after_close]), "{report:#?}");
+    assert!(report.has("closed_although_paid", &[closed_paid, paid_after_close]), "{report:#?}");
+    assert!(report.has("paid_afterwards", &[paid_late, paid_after_close]), "{report:#?}");
+    assert!(report.has("missed_payments", &[missed]), "{report:#?}");
+    let job_s = "select extract(epoch from max(closed_at - payment_deadline) * 1000)::bigint from orders where transaction_id is null";
+    assert_eq!((report.0["job_delays"]["max_s"].as_f64().unwrap() * 1000.0).round() as i64, world.number(job_s).await);
+    assert_eq!(report.obstacles().lines().count(), 1, "{}", report.obstacles());
+    assert_eq!(simulator.ledger().trade(closed).unwrap().state, State::NotPaid);
+
+    let transaction = simulator.ledger().trade(closed_paid).unwrap().transaction_id.unwrap();
+    let (code, text) = text(&world).await;
+    assert_eq!(code, Some(1));
+    for part in [
+        "2 pending orders seen, 2 in the table",
+        "1 that your job never closed",
+        "2 that your job closed although the customer had paid",
+        &format!("19.99 CNY, wechat trade {closed_paid}, transaction {transaction}"),
+        "min after the deadline",
+        "97 -> 98",
+        "2 orders that were due in the last hour would close at once",
+        "speak against switching over:\n",
+    ] {
+        assert!(text.contains(part), "{part}: {text}");
+    }
+    let stage = Stage::with(&world, &["run", "--watch", "--only", "console"], &[]).await;
+    let page = stage.page("/console/watch").await;
+    for part in ["Overdue only watches", "Never closed by your job: 1", &transaction, "97 -&#62; 98", "speak against"] {
+        assert!(page.contains(part), "{part}: {page}");
+    }
+    assert!(!stage.page("/console").await.contains("past their deadline"));
+    world.audit().await;
+    stage.end().await;
+    process.stop().await;
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_watch_without_findings_says_so_after_it_has_seen_a_due_order() {
+    let world = World::new().await;
+    world.stock("tea", 10).await;
+    let process = watching(&world, &SWEEPING).await;
+    let order = world.order("tea", Duration::from_hours(1)).await;
+    has_recorded(&world, 1, "has_timeout").await;
+    let early = report(&world).await;
+    assert!(early.obstacles().contains("has not seen an order"), "{early:#?}");
+    assert_eq!([&early.0["pending"]["seen"], &early.0["pending"]["with_timeout"]], [1, 1]);
+
+    // A deadline before the start of the watch counts for no delay, however busy the machine is.
+    world.set_deadline(&order.id, -600.0).await;
+    has_recorded(&world, 1, "decision = 'close'").await;
+    let (code, text) = text(&world).await;
+    assert!(code == Some(0) && text.ends_with("\nnothing speaks against switching over\n"), "{text}");
+    process.stop().await;
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn missing_messages_parked_orders_silent_gateways_and_wrong_stock_speak_against_it() {
+    let (world, simulator) = (World::new().await, simulator().await);
+    world.stock("tea", 10).await;
+    let mut command = impatient_command(&world, &simulator, "relay,worker,sweep");
+    command.arg("--watch");
+    let process = world.start_command(command);
+    has_listed(&world).await;
+    insert_order(&world, "unarmed", "0").await;
+    let short = world.order_without_trade("wechat").await.id.to_string();
+    simulator.ledger().open(&short, 5, "CNY");
+    simulator.ledger().pay(&short);
+    world.execute(&format!("insert into outbox (order_id, due_at) values ('{short}', now())")).await;
+    has_recorded(&world, 2, "decision = 'close' or problem like 'payment_mismatch%'").await;
+    simulator.outage(Some(Mishap::Html(502)));
+    let unanswered = world.order_at_gateway(&simulator, &[]).await.id.to_string();
+    world.execute(&format!("insert into outbox (order_id, due_at) values ('{unanswered}', now())")).await;
+    world.execute("update inventory set reserved = 0").await;
+    eventually("the gateway is missed", async || report(&world).await.ids("unanswered").contains(&unanswered)).await;
+
+    let found = report(&world).await;
+    assert!(found.has("without_timeout", &["unarmed"]) && found.has("would_park", &[&short]), "{found:#?}");
+    for part in ["without a message", "would need an operator", "no usable answer", "less reserved stock"] {
+        assert!(found.obstacles().contains(part), "{part}: {}", found.obstacles());
+    }
+    simulator.outage(None);
+    eventually("the gateway answers", async || report(&world).await.has("unanswered", &[])).await;
+    let recent = tests::WatchReport::of(world.command(&["watch", "--since", "1ms"])).await;
+    assert!(recent.has("without_timeout", &[]), "{recent:#?}");
+    process.stop().await;
+    world.close().await;
+}
