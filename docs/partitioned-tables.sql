@@ -55,6 +55,5 @@ begin
     create trigger order_leaves before delete on orders for each row execute function overdue_order_leaves();
     create trigger items_deleted after delete on order_items referencing old table as gone
         for each statement execute function overdue_items_deleted();
-    perform overdue_guard_tables();
 end
 $$;

@@ -27,6 +27,7 @@ create table watched_orders (
     order_id         text collate "C" primary key,
     status           text check (status in ('pending', 'paid', 'cancelled', 'closed', 'deleted', 'unknown')),
     payment_deadline timestamptz,
+    listed_deadline  timestamptz,
     seen_at          timestamptz not null default clock_timestamp(),
     has_timeout      boolean not null default false,
     has_trades       boolean not null default false,
@@ -48,6 +49,7 @@ create table watched_orders (
 ) with (fillfactor = 70);
 comment on table watched_orders is 'Orders that the present or last watch has seen: what Overdue would have done, and what the shop did.';
 comment on column watched_orders.status is 'Status in the shop; null: not read yet.';
+comment on column watched_orders.listed_deadline is 'Deadline in the last list of pending orders. Orders with a common trade wait for a later one.';
 comment on column watched_orders.has_timeout is 'Whether the order has had a row in the outbox, or a message.';
 comment on column watched_orders.was_due is 'Whether the order was seen pending after its deadline.';
 comment on column watched_orders.decision is 'What Overdue would have done with the pending order: close it, or record its payment.';
@@ -96,33 +98,36 @@ $$;
 comment on function overdue_watch_guard is 'Refuses changes by Overdue while the deployment watches.';
 
 -- Views cannot have such triggers, but every change of an order also writes its log or a key. Before a remote order is closed, its row
--- in `orders` is written. Refunds that have begun may go on.
-create function overdue_guard_tables() returns void language plpgsql as $$
+-- in `orders` is written. Refunds that have begun may go on. Each call locks one table, for a short time: a transaction that locked
+-- several could deadlock with a checkout.
+create function overdue_add_guard() returns boolean language plpgsql set lock_timeout = '500ms' as $$
 declare
     is_ours constant text := $w$(current_setting('overdue.is_program', true) = 'on' or current_setting('enable_material') = 'off')$w$;
     guard record;
 begin
-    for guard in
-        select c.oid::regclass as relation, g.* from (
-            select unnest('{orders, order_items, inventory, payments, order_log, idempotency_keys, shop_closes}'::text[]),
-                   'watch_guard', 'insert or update or delete', 'statement', is_ours
-            union all select 'refunds', 'watch_guard', 'insert or delete', 'statement', is_ours
-            union all select 'refunds', 'watch_guard_rows', 'update', 'row', is_ours || $w$ and old.state not in ('requested', 'processing')$w$
-        ) as g (table_name, name, events, level, condition)
-        join pg_class c on c.oid = to_regclass(g.table_name) and c.relkind in ('r', 'p') and has_table_privilege(c.oid, 'trigger')
-        where not exists (select from pg_trigger t where t.tgrelid = c.oid and t.tgname = g.name)
-    loop
-        execute format('create trigger %I before %s on %s for each %s when (%s) execute function overdue_watch_guard()',
-            guard.name, guard.events, guard.relation, guard.level, guard.condition);
-    end loop;
+    select c.oid::regclass as relation, g.* into guard
+    from (select unnest('{orders, order_items, inventory, payments, order_log, idempotency_keys, shop_closes}'::text[]),
+                 'watch_guard', 'insert or update or delete', 'statement', is_ours
+          union all select 'refunds', 'watch_guard', 'insert or delete', 'statement', is_ours
+          union all select 'refunds', 'watch_guard_rows', 'update', 'row', is_ours || $w$ and old.state not in ('requested', 'processing')$w$
+         ) as g (table_name, name, events, level, condition)
+    join pg_class c on c.oid = to_regclass(g.table_name) and c.relkind in ('r', 'p') and has_table_privilege(c.oid, 'trigger')
+    where not exists (select from pg_trigger t where t.tgrelid = c.oid and t.tgname = g.name);
+    if not found then
+        return false;
+    end if;
+    execute format('create trigger %I before %s on %s for each %s when (%s) execute function overdue_watch_guard()',
+        guard.name, guard.events, guard.relation, guard.level, guard.condition);
+    return true;
 end
 $$;
-comment on function overdue_guard_tables is 'Adds the guard of the watch to the tables that lack it.';
+comment on function overdue_add_guard is 'Adds one missing trigger of the guard of the watch. Returns false if none is missing.';
 
 -- Older programs know no watch, so the schema counts as too new for them while it lasts.
 create function overdue_begin_watch() returns void language plpgsql as $$
 begin
-    perform overdue_guard_tables();
+    while overdue_add_guard() loop
+    end loop;
     delete from watch_mode;
     truncate watched_orders, watched_trades;
     insert into watch_mode (is_first) select not exists (select from idempotency_keys);
@@ -162,6 +167,9 @@ begin
     elsif exists (select from processes where seen_at > clock_timestamp() - silent_after) then
         return false;
     elsif watches then
+        if overdue_add_guard() then
+            return null;
+        end if;
         perform overdue_begin_watch();
     else
         perform overdue_end_watch();
@@ -169,7 +177,7 @@ begin
     return true;
 end
 $$;
-comment on function overdue_switch_mode is 'Begins or ends the watch. Returns false if processes run in the other mode.';
+comment on function overdue_switch_mode is 'Begins or ends the watch. Returns false if processes run in the other mode, and null if it has to be called again.';
 
 do $$
 declare
@@ -191,7 +199,7 @@ begin
     loop
         execute replace(pg_get_functiondef(change.function::regproc), change.old_text, change.new_text);
     end loop;
-    revoke execute on function overdue_refuse_while_watching, overdue_watch_guard, overdue_guard_tables, overdue_begin_watch,
+    revoke execute on function overdue_refuse_while_watching, overdue_watch_guard, overdue_add_guard, overdue_begin_watch,
         overdue_end_watch, overdue_switch_mode from public;
     -- Roles of docs/database-roles.sql, if they are used here.
     for name in
@@ -212,5 +220,4 @@ begin
     end if;
 end
 $$;
-select overdue_guard_tables();
 select overdue_find_tables();

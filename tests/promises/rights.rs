@@ -220,10 +220,10 @@ pub(crate) const NOTHING_FOR_PUBLIC: &str = "revoke execute on all functions in 
 
 /// Functions that only functions with the rights of their owner call.
 const INNER_FUNCTIONS: [&str; 12] = [
+    "overdue_add_guard",
     "overdue_begin_watch",
     "overdue_caller",
     "overdue_end_watch",
-    "overdue_guard_tables",
     "overdue_has_moved_stock",
     "overdue_knows",
     "overdue_move_trades",

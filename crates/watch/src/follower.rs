@@ -7,6 +7,7 @@ use book::{
     watch_period,
 };
 use order::{Deadline, OrderId};
+use time::OffsetDateTime;
 use trace::Throttle;
 
 use crate::{OrderReader, WatchingBook};
@@ -61,7 +62,11 @@ impl Follower {
     /// Gives timeouts to the orders that were pending at the switch to closing, unless another leader has done so.
     async fn arm(&self, period: &WatchPeriod) -> Result<(), BookError> {
         if watch_period(self.reader.client()).await?.is_some_and(|period| !period.is_armed) {
-            self.log.arm(&self.reader.pending().await?.unwrap_or_default(), period.first_deadline()).await?;
+            match self.reader.pending().await? {
+                Some(pending) => self.log.arm(&pending, period.first_deadline()).await?,
+                // Nothing else would find the old orders of a shop that lists none. Their messages leave them held.
+                None => self.log.arm(&self.log.pending().await?, OffsetDateTime::UNIX_EPOCH).await?,
+            }
             self.log.record_armed().await?;
         }
         Ok(())
@@ -103,8 +108,10 @@ impl Follower {
         let book = WatchingBook::new(self.reader.clone());
         loop {
             self.lead().await;
+            let begun = Instant::now();
             match self.read(&book).await {
-                Ok(READ_MAX) => {}
+                // Customers need the shop, too.
+                Ok(READ_MAX) => tokio::time::sleep(begun.elapsed()).await,
                 Ok(_) => tokio::time::sleep(LOOK_EVERY).await,
                 Err(error) => self.wait_after(&error).await,
             }

@@ -2,7 +2,7 @@
 
 use gateway_sim::State;
 use serde_json::json;
-use tests::{Process, SHOP_KEY, ShopService, WatchReport, World, eventually, impatient_command, simulator};
+use tests::{Process, Receiver, SHOP_KEY, ShopService, WatchReport, World, eventually, impatient_command, simulator};
 use tokio::process::Command;
 
 use super::{SWEEPING, has_listed, has_recorded};
@@ -58,11 +58,7 @@ async fn views_are_watched_by_users_who_may_only_read_them() {
 async fn a_service_is_only_read_and_its_orders_get_no_rows_until_the_switch() {
     let (world, simulator, shop) = (World::new().await, simulator().await, ShopService::default());
     let server = shop.listen().await;
-    let of_shop = |mut command: Command| {
-        command.env("OVERDUE_SHOP_URL", server.url_of("/shop")).env("OVERDUE_SHOP_KEY_ID", SHOP_KEY.0);
-        command.env("OVERDUE_SHOP_SECRET", SHOP_KEY.1);
-        command
-    };
+    let of_shop = |command| with_service(command, &server);
     let start = |mode: &str| -> Process {
         let mut command = of_shop(impatient_command(&world, &simulator, "relay,worker,sweep"));
         command.args([mode, "--gateway", "wechat"]);
@@ -116,4 +112,31 @@ async fn a_service_is_only_read_and_its_orders_get_no_rows_until_the_switch() {
     assert_eq!(shop.status("later-1"), "pending");
     process.stop().await;
     world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn orders_of_a_service_that_lists_none_close_at_the_switch_although_their_messages_were_consumed() {
+    let (world, shop) = (World::new().await, ShopService::default());
+    let server = shop.listen().await;
+    shop.without_sweep();
+    shop.order("due", -1);
+    let process = world.start_command(with_service(world.command(&["run", "--watch"]), &server));
+    world.foreign().await.due_now(b"due").await;
+    has_recorded(&world, 1, "decision = 'close' and has_timeout").await;
+    let report = WatchReport::of(with_service(world.command(&["watch"]), &server)).await;
+    assert_eq!((&report.0["pending"]["in_shop"], &report.0["pending"]["close_at_once"]), (&json!(null), &json!(1)));
+    assert!(report.obstacles().contains("cannot list overdue orders"), "{}", report.obstacles());
+    process.stop().await;
+
+    let process = world.start_command(with_service(world.command(&["run"]), &server));
+    eventually("the order closes", async || shop.status("due") == "closed").await;
+    process.stop().await;
+    world.close().await;
+}
+
+/// Adds the settings of the shop's service.
+fn with_service(mut command: Command, server: &Receiver) -> Command {
+    command.env("OVERDUE_SHOP_URL", server.url_of("/shop")).env("OVERDUE_SHOP_KEY_ID", SHOP_KEY.0);
+    command.env("OVERDUE_SHOP_SECRET", SHOP_KEY.1);
+    command
 }

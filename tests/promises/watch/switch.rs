@@ -49,6 +49,7 @@ async fn a_start_that_fails_does_not_end_the_watch() {
     let process = watching(&world, &["--only", "sweep"]).await;
     process.stop().await;
     assert_eq!(world.overdue(&["run"]).await.status.code(), Some(4), "the topology is missing");
+    is_refused(&world, &["demo"], "watches a shop").await;
     assert_eq!(world.number("select count(ended_at) from watch_mode").await, 0);
     world.close().await;
 }
@@ -152,5 +153,23 @@ async fn a_first_watch_lets_wrong_settings_of_a_gateway_be_corrected() {
     start(None).await.stop().await;
     assert!(world.overdue(&["gateway", "default", "none"]).await.status.success());
     assert_eq!(world.number("select count(*) from payments").await, 0);
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_start_of_the_first_watch_does_not_deadlock_with_a_checkout() {
+    let world = World::new().await;
+    world.stock("tea", 10).await;
+    let mut checkout = world.pool.begin().await.unwrap();
+    sqlx::raw_sql("update inventory set available = 9, reserved = 1").execute(&mut *checkout).await.unwrap();
+    let process = world.start(&["run", "--watch", "--only", "sweep"]);
+    process.says("another transaction holds a row locked").await;
+    let guarded = "select count(*) from pg_trigger where tgname = 'watch_guard' and tgrelid = 'orders'::regclass";
+    assert_eq!(world.number(guarded).await, 1, "the table of orders is not kept locked while the stock is waited for");
+    let order = "insert into orders (id, amount_minor, currency, payment_deadline) values ('A-1', 1, 'CNY', now())";
+    sqlx::raw_sql(order).execute(&mut *checkout).await.unwrap();
+    checkout.commit().await.unwrap();
+    has_listed(&world).await;
+    process.stop().await;
     world.close().await;
 }

@@ -23,6 +23,7 @@ pub use self::order_location::{
     LocationConflict, LocationReset, OrderLocation, order_location_conflict, register_order_location,
     registered_order_location, reset_order_location, set_function_search_paths,
 };
+pub(crate) use self::postgres::pending_orders;
 pub use self::postgres::{
     Attempt, BegunClose, BegunCloses, PendingOrder, PostgresBook, RemoteOrder, RemoteOrderTable, RemotePayment,
     SearchState, ShopOutage, ShopSearch, order_statements,

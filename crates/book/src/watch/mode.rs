@@ -111,12 +111,17 @@ pub async fn switch_mode(client: &Client, mode: Mode) -> Result<bool, BookError>
     DatabaseClock::default().query(client).await?;
     let (watches, silent_s) = (mode == Mode::Watching, SILENT_AFTER.as_secs_f64());
     let client = client.clone().answering_within(SWITCH_MAX);
-    let switched = client.within(is_connection_error, async |client| {
-        let transaction = client.transaction().await?;
-        transaction.batch_execute("set local statement_timeout = 0").await?;
-        let switch = "select overdue_switch_mode($1, $2 * interval '1 second')";
-        let is_switched = transaction.query_one(switch, &[&watches, &silent_s]).await?.try_get(0)?;
-        transaction.commit().await.map(|()| is_switched)
-    });
-    Ok(switched.await?)
+    loop {
+        let switched = client.within(is_connection_error, async |client| {
+            let transaction = client.transaction().await?;
+            transaction.batch_execute("set local statement_timeout = 0").await?;
+            let switch = "select overdue_switch_mode($1, $2 * interval '1 second')";
+            let is_switched = transaction.query_one(switch, &[&watches, &silent_s]).await?.try_get(0)?;
+            transaction.commit().await.map(|()| is_switched)
+        });
+        // The first watch adds its triggers first, each in a transaction of its own.
+        if let Some(is_switched) = switched.await? {
+            return Ok(is_switched);
+        }
+    }
 }

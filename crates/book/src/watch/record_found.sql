@@ -9,19 +9,20 @@ with found as (
         select from watched_orders w
         where w.order_id = found.id
           and (found.deadline is null
-               or w.status = 'pending' and (w.payment_deadline = found.deadline or w.decision is not null)
+               or w.status = 'pending'
+                  and (coalesce(w.listed_deadline, w.payment_deadline) = found.deadline or w.decision is not null or w.problem_kind = 'order')
                   and (w.has_timeout or (found.deadline >= $3) is not true))
         offset 0)
 ),
 recorded as (
-    insert into watched_orders as w (order_id, status, payment_deadline, has_timeout, next_read_at)
-    select id, case when deadline is not null then 'pending' end, deadline, coalesce(deadline >= $3, false),
+    insert into watched_orders as w (order_id, status, payment_deadline, listed_deadline, has_timeout, next_read_at)
+    select id, case when deadline is not null then 'pending' end, deadline, deadline, coalesce(deadline >= $3, false),
            greatest(deadline + interval '1 second', clock_timestamp())
     from found
     order by id collate "C"
     -- The list may be older than the row, so a reading decides about an order that is known.
     on conflict (order_id) do update
-    set has_timeout = w.has_timeout or excluded.has_timeout, status = coalesce(w.status, excluded.status),
+    set has_timeout = w.has_timeout or excluded.has_timeout, status = coalesce(w.status, excluded.status), listed_deadline = excluded.listed_deadline,
         payment_deadline = case when w.status is null then excluded.payment_deadline else w.payment_deadline end,
         next_read_at = case when w.status is null then excluded.next_read_at else clock_timestamp() end
 )

@@ -19,9 +19,9 @@ with reading as (
 recorded as (
     insert into watched_orders as w (order_id, status, payment_deadline, has_timeout, has_trades, was_due, ended_at, next_read_at, next_query_at)
     select id, status, deadline, $6, has_trades, is_pending and deadline <= $5, case when not is_pending then ended_at end,
-           -- The time at which the shop ends an overdue order is thus known to a second, or to a twentieth of its delay.
+           -- The time at which the shop ends an overdue order is thus known to a second, or to a tenth of its delay.
            case when is_pending then
-               clock_timestamp() + greatest(deadline - $5, interval '0') + least(greatest(($5 - deadline) / 20, interval '1 second'), interval '1 hour')
+               clock_timestamp() + greatest(deadline - $5, interval '0') + least(greatest(($5 - deadline) / 10, interval '1 second'), interval '1 hour')
            end,
            case when has_trades and not is_pending then clock_timestamp() end
     from reading

@@ -5,6 +5,7 @@ use time::OffsetDateTime;
 use tokio_postgres::Row;
 
 use super::{CATCH_UP, WatchLog};
+use crate::orders::pending_orders;
 use crate::sql::query_rows;
 use crate::{BookError, OverduePage, PageCursor, PageRequest, PendingOrder};
 
@@ -32,6 +33,15 @@ impl WatchLog {
             query_rows(&self.client, include_str!("record_found.sql"), &[&ids, &deadlines, &arm_from]).await?;
         }
         Ok(())
+    }
+
+    /// Returns the orders that were pending when they were last read.
+    ///
+    /// # Errors
+    /// [`BookError`] if the database cannot be queried.
+    pub async fn pending(&self) -> Result<Vec<PendingOrder>, BookError> {
+        let find = "select order_id as id, payment_deadline from watched_orders where status = 'pending'";
+        pending_orders(&query_rows(&self.client, find, &[]).await?)
     }
 
     /// Creates timeouts for those of these orders that are due at `arm_from` or later.

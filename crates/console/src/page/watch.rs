@@ -56,7 +56,8 @@ impl WatchPage {
     }
 
     fn pending(&self, PendingOrders { seen, in_shop, with_timeout, .. }: &PendingOrders) -> String {
-        fill(self.l.t.w_pending, &[&number(*seen), &number(*in_shop), &number(*with_timeout)])
+        let in_shop = in_shop.map_or_else(|| "?".to_owned(), number);
+        fill(self.l.t.w_pending, &[&number(*seen), &in_shop, &number(*with_timeout)])
     }
 
     /// Returns what a switch would do with the overdue orders, or has done. `None` means that they cannot be listed.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use book::{HEARTBEAT_EVERY, ProcessRow, Processes};
+use book::{HEARTBEAT_EVERY, Mode, ProcessRow, Processes};
 use broker::Broker;
 use database::Purpose;
 
@@ -54,6 +54,7 @@ pub(super) async fn check(
     // Dropping the connection releases the lock of the migration.
     drop(database);
     refuse_other_processes(database_settings).await?;
+    refuse_watch(database_settings).await?;
     // A demo that was killed leaves orders behind, whose gateways do not exist.
     shop::write_off_trades(&mut *servers::database(database_settings).await?, ORDERS).await?;
     Ok(broker)
@@ -68,6 +69,16 @@ pub(super) fn refuse_other_machine(is_local: bool, address: &str) -> Result<(), 
             "{address} is not on this machine, and the demo writes thousands of orders there: confirm with --anywhere"
         ))),
     }
+}
+
+/// Fails if this database watches the orders of a shop, because the demo would end the watch and close them.
+async fn refuse_watch(settings: &DatabaseSettings) -> Result<(), Failure> {
+    let client = servers::client(settings, 1, Purpose::Shop)?;
+    if Mode::of(&client).await? == Mode::Closing || book::registered_order_location(&client).await?.is_none() {
+        return Ok(());
+    }
+    let advice = "Overdue watches a shop on this database: use a separate database and virtual host for the demo";
+    Err(Failure::settings(advice.to_owned()))
 }
 
 /// Fails if other processes settle the orders of this database.

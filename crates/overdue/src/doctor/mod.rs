@@ -9,7 +9,7 @@ mod shop;
 use std::time::Instant;
 
 use ::database::Purpose;
-use book::Flaw;
+use book::{Flaw, Mode};
 use broker::RefusedEvents;
 use futures_util::FutureExt;
 use serde::Serialize;
@@ -97,6 +97,9 @@ pub(crate) async fn examine(scope: &Scope, needs_broker: bool) -> Result<Report,
     };
     // The futures are boxed because every caller would otherwise contain them, and compile seconds longer.
     let clock = database::examine(&scope.database, &local, &mut report.findings).boxed().await?;
+    if clock.is_some() && Mode::of(&servers::client(&scope.database, 1, Purpose::Shop)?).await == Ok(Mode::Watching) {
+        report.notes.push(Finding::new("deployment", "only watches, and closes no order", "see `overdue watch`"));
+    }
     match &orders {
         OrderLocation::Database => {}
         OrderLocation::ShopService(service) => report.findings.extend(shop::examine_service(service).await),

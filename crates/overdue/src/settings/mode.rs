@@ -12,7 +12,6 @@ pub(crate) struct ModeSettings {
         env = "OVERDUE_WATCH",
         value_parser = BoolishValueParser::new(),
         num_args = 0..=1,
-        require_equals = true,
         default_value = "false",
         default_missing_value = "true",
         action = clap::ArgAction::Set,

@@ -25,7 +25,7 @@ pub struct Report {
     /// Time before which orders are left out of the comparison. `None` means the whole watch.
     #[serde(with = "time::serde::rfc3339::option")]
     pub since: Option<OffsetDateTime>,
-    /// Orders that are pending now. `None` if the watch has ended, or the shop cannot list them.
+    /// Orders that are pending now. `None` if the watch has ended, or the shop cannot be reached.
     pub pending: Option<PendingOrders>,
     /// Decisions of the watch beside what the shop did.
     #[serde(flatten)]
@@ -57,7 +57,8 @@ pub struct ReportRequest<'a> {
 /// [`BookError`] if Overdue's own database cannot be queried. A shop that cannot be reached is an obstacle.
 pub async fn report(period: WatchPeriod, request: ReportRequest<'_>) -> Result<Report, BookError> {
     let ReportRequest { reader, tables, within, orders_max } = request;
-    let since = within.map(|within| period.ended_at.unwrap_or_else(OffsetDateTime::now_utc) - within);
+    let end = period.ended_at.unwrap_or_else(OffsetDateTime::now_utc);
+    let since = within.filter(|within| *within < end - OffsetDateTime::UNIX_EPOCH).map(|within| end - within);
     let comparison = book::compare(reader.client(), since, orders_max).await?;
     let own_timeout = tables.and_then(ShopDatabase::own_timeout).map(str::to_owned);
     let mut report =
@@ -66,13 +67,13 @@ pub async fn report(period: WatchPeriod, request: ReportRequest<'_>) -> Result<R
         return Ok(report);
     }
     match pending_orders::count(reader).await {
-        Ok(pending) => report.pending = pending,
+        Ok(pending) => report.pending = Some(pending),
         Err(error) => {
             let advice = "check that this command has the settings of the processes, and reaches the shop";
             report.obstacles.push(Flaw::new("pending orders", format!("cannot be listed: {error}"), advice));
         }
     }
-    let has_pending = report.pending.as_ref().is_some_and(|pending| pending.in_shop > 0);
+    let has_pending = report.pending.as_ref().is_some_and(|pending| pending.in_shop > Some(0));
     let (stock, flaws) = stock_sample::take(reader, tables, has_pending).await;
     report.stock = Some(stock);
     let found = obstacles::find(&report);

@@ -42,7 +42,7 @@ fn of_search(report: &Report) -> Vec<Flaw> {
         Some(pending) if pending.missed > 0 => {
             vec![Flaw::new("overdue orders", format!("{} were not found by the watch", pending.missed), advice)]
         }
-        Some(_) if !report.period.is_listed => {
+        Some(pending) if pending.in_shop.is_some() && !report.period.is_listed => {
             vec![Flaw::new("the watch", "has not listed all pending orders yet", advice)]
         }
         _ => Vec::new(),
@@ -114,7 +114,7 @@ mod tests {
             paid_confirmed: 1,
             ..Comparison::default()
         };
-        let pending = Some(PendingOrders { in_shop: 5, seen: 4, held: 2, ..PendingOrders::default() });
+        let pending = Some(PendingOrders { in_shop: Some(5), seen: 4, held: 2, ..PendingOrders::default() });
         Report { period, since: None, pending, comparison, stock: None, obstacles: Vec::new(), own_timeout: None }
     }
 

@@ -1,7 +1,7 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use book::{BookError, CATCH_UP};
+use book::{BookError, CATCH_UP, WatchLog};
 use order::OrderId;
 use serde::Serialize;
 
@@ -10,8 +10,9 @@ use crate::OrderReader;
 /// Orders that are pending in the shop now.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct PendingOrders {
-    /// Number of all, as the shop lists them.
-    pub in_shop: u64,
+    /// Number of all, as the shop lists them. `None` if its service offers no list; the other numbers are then those of
+    /// the orders that the watch has seen.
+    pub in_shop: Option<u64>,
     /// Number of those that the watch has seen.
     pub seen: u64,
     /// Number of those that have had a row in the outbox or a message. IDs that the shop publishes over AMQP count only
@@ -31,19 +32,22 @@ const ORDERS_MAX: usize = 4096;
 /// Time after its deadline by which the watch must have seen an order.
 const SEEN_WITHIN: Duration = Duration::from_mins(5);
 
-/// Lists the pending orders, and compares them with those that the watch has seen. Returns `None` if the shop cannot list
-/// them.
-pub(super) async fn count(reader: &OrderReader) -> Result<Option<PendingOrders>, BookError> {
+/// Lists the pending orders, and compares them with those that the watch has seen.
+pub(super) async fn count(reader: &OrderReader) -> Result<PendingOrders, BookError> {
     let now = reader.ready().await?.now();
-    let Some(orders) = reader.pending().await? else { return Ok(None) };
-    let mut counts = PendingOrders::default();
+    let listed = reader.pending().await?;
+    let in_shop = listed.as_ref().map(|orders| orders.len() as u64);
+    let orders = match listed {
+        Some(orders) => orders,
+        None => WatchLog::new(reader.client().clone()).pending().await?,
+    };
+    let mut counts = PendingOrders { in_shop, ..PendingOrders::default() };
     for part in orders.chunks(ORDERS_MAX) {
         let ids: Vec<&OrderId> = part.iter().map(|order| &order.id).collect();
         let seen: HashMap<String, bool> = book::watched_among(reader.client(), &ids).await?.into_iter().collect();
         for order in part {
             let (has_timeout, deadline) = (seen.get(order.id.as_str()), order.deadline);
             let is_old = deadline.instant() < now - CATCH_UP;
-            counts.in_shop += 1;
             counts.seen += u64::from(has_timeout.is_some());
             counts.with_timeout += u64::from(has_timeout == Some(&true));
             counts.missed += u64::from(has_timeout.is_none() && deadline.is_past(now - SEEN_WITHIN));
@@ -51,5 +55,5 @@ pub(super) async fn count(reader: &OrderReader) -> Result<Option<PendingOrders>,
             counts.held += u64::from(is_old);
         }
     }
-    Ok(Some(counts))
+    Ok(counts)
 }

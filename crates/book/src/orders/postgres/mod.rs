@@ -28,6 +28,7 @@ use trace::TraceParent;
 
 use self::locks::{LOCK_ORDERS, OrderLocks};
 use self::payments::{IS_PAYMENT_RECORDED, open_payments, trade_notes, unmatched_payments};
+pub(crate) use self::remote::pending_orders;
 pub use self::remote::{
     Attempt, BegunClose, BegunCloses, PendingOrder, RemoteOrder, RemoteOrderTable, RemotePayment, SearchState,
     ShopOutage, ShopSearch,

@@ -51,7 +51,9 @@ fn search(Report { pending, comparison, period, .. }: &Report) -> Vec<String> {
     let mut answers = Vec::new();
     match pending {
         Some(PendingOrders { seen, in_shop, with_timeout, .. }) => {
-            answers.push(format!("{} pending orders seen, {} in the table", number(*seen), number(*in_shop)));
+            let in_shop = in_shop.map(|count| format!("{} in the table", number(count)));
+            let in_shop = in_shop.unwrap_or_else(|| "but your service cannot list all".to_owned());
+            answers.push(format!("{} pending orders seen, {in_shop}", number(*seen)));
             answers.push(format!("{} of them have had a row in the outbox or a message", number(*with_timeout)));
         }
         None if period.ended_at.is_none() => answers.push("the pending orders cannot be listed".to_owned()),

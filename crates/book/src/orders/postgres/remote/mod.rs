@@ -17,6 +17,7 @@ use trace::TraceParent;
 
 pub use self::begun_closes::{Attempt, BegunClose, BegunCloses};
 pub use self::remote_order::{RemoteOrder, RemotePayment};
+pub(crate) use self::shop_search::pending_orders;
 pub use self::shop_search::{PendingOrder, SearchState, ShopOutage, ShopSearch};
 use self::upsert_columns::{ORDERS_MAX, UPSERT, UpsertColumns};
 use super::PostgresBook;

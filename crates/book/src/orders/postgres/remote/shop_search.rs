@@ -199,7 +199,8 @@ impl ShopSearch {
     }
 }
 
-fn pending_orders(rows: &[tokio_postgres::Row]) -> Result<Vec<PendingOrder>, BookError> {
+/// Returns the orders of rows with the columns `id` and `payment_deadline`.
+pub(crate) fn pending_orders(rows: &[tokio_postgres::Row]) -> Result<Vec<PendingOrder>, BookError> {
     let mut orders = Vec::with_capacity(rows.len());
     for row in rows {
         let deadline = Deadline::at(row.try_get("payment_deadline")?);
