@@ -112,7 +112,8 @@ begin
           union all select 'refunds', 'watch_guard_rows', 'update', 'row', is_ours || $w$ and old.state not in ('requested', 'processing')$w$
          ) as g (table_name, name, events, level, condition)
     join pg_class c on c.oid = to_regclass(g.table_name) and c.relkind in ('r', 'p') and has_table_privilege(c.oid, 'trigger')
-    where not exists (select from pg_trigger t where t.tgrelid = c.oid and t.tgname = g.name);
+    where not exists (select from pg_trigger t where t.tgrelid = c.oid and t.tgname = g.name)
+    order by g.table_name desc;
     if not found then
         return false;
     end if;
@@ -130,7 +131,11 @@ begin
     end loop;
     delete from watch_mode;
     truncate watched_orders, watched_trades;
-    insert into watch_mode (is_first) select not exists (select from idempotency_keys);
+    insert into watch_mode (is_first) select not exists (select from idempotency_keys) and not exists (select from refunds);
+    -- Trades of orders that Overdue has ended may still be paid, and the watch reports that.
+    insert into watched_orders (order_id, next_read_at)
+    select distinct p.order_id, statement_timestamp() from payments p, watch_mode m
+    where not m.is_first and p.state = 'open' and p.gateway <> 'none';
     update order_book set held_before = 'infinity', switched_at = 'infinity';
     update overdue_migrations set oldest_program = version where version = 29;
 end
@@ -186,7 +191,12 @@ declare
 begin
     for change in
         select * from (values
-            -- The shop's own changes add no payments during a watch.
+            -- The shop's own changes leave `payments` as it is during a watch. They still resolve a refund that waits for an
+            -- operator, which would otherwise return a payment that the shop has accepted.
+            ('overdue_order_deleted', 'where g.is_default and',
+                'where not exists (select from watch_mode where ended_at is null) and g.is_default and'),
+            ('overdue_order_deleted', 'where order_id = old.id and state',
+                'where not exists (select from watch_mode where ended_at is null) and order_id = old.id and state'),
             ('overdue_order_ended', 'where g.is_default and',
                 'where not exists (select from watch_mode where ended_at is null) and g.is_default and'),
             ('overdue_close_held', 'held := array(', 'perform overdue_refuse_while_watching(); held := array('),

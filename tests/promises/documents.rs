@@ -88,7 +88,7 @@ async fn every_setting_is_in_the_manual_with_its_default() {
     let of_a_gateway =
         |name: &str| ["WECHAT_", "ALIPAY_", "HTTP_GATEWAY_", "_SHOP_"].iter().any(|gateway| name.contains(gateway));
     let counted = known.iter().filter(|name| !read_from_file(name) && !of_a_gateway(name)).count();
-    assert!(counted <= 30, "{counted} settings");
+    assert!(counted <= 31, "{counted} settings");
     // Defaults stand in the page as `--help` prints them.
     let defaults = Regex::new(r"\[env: (OVERDUE_[A-Z0-9_]+)(?:=[^\]]*)?\]\s+\[default: ([^\]]+)\]").unwrap();
     for found in defaults.captures_iter(&help) {

@@ -197,6 +197,8 @@ async fn an_upgrade_finds_its_way_where_orders_is_a_view() {
         include_str!("../../migrations/0025_seen_trades.sql"),
         include_str!("../../migrations/0026_shop_tables.sql"),
         include_str!("../../migrations/0027_shop_search.sql"),
+        include_str!("../../migrations/0028_error_texts.sql"),
+        include_str!("../../migrations/0029_watch.sql"),
     ] {
         world.execute(migration).await;
     }

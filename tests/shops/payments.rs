@@ -208,3 +208,34 @@ async fn a_payment_that_begins_while_the_order_closes_is_closed_as_well() {
     process.stop().await;
     world.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_watch_names_the_payments_that_would_park_their_orders() {
+    let (world, simulator) = (World::new().await, simulator().await);
+    let shop = litemall(&world).await;
+    shop.edit(&[("minutes = 0.05", "minutes = 30")]);
+    let mut settings = wechat_environment(&simulator);
+    settings.extend([("OVERDUE_WATCH", "true".to_owned()), ("OVERDUE_SWEEP_EVERY", "1s".to_owned())]);
+    for trade_no in ["missed", "other-status"] {
+        paid_in_silence(&shop, &simulator, trade_no).await;
+    }
+    shop.execute("update litemall_order set add_time = add_time - interval 31 minute where order_sn = 'missed'").await;
+    let process = shop.run(&world, &settings.iter().map(|(name, value)| (*name, value.as_str())).collect::<Vec<_>>());
+    let has_recorded = async |count, condition: &str| {
+        let query = format!("select count(*) from watched_orders where {condition}");
+        eventually(condition, async || world.number(&query).await == count).await;
+    };
+    has_recorded(1, "trade_no = 'missed' and problem like '%no way to record%'").await;
+    eventually("all are found", async || world.number("select count(listed_at) from watch_mode").await == 1).await;
+    let set_status = async |trade_no: &str, change: &str| {
+        shop.execute(&format!("update litemall_order set {change} where order_sn = '{trade_no}'")).await;
+        world.execute("update watched_orders set next_read_at = now()").await;
+    };
+    set_status("other-status", "order_status = 999").await;
+    has_recorded(1, "trade_no = 'other-status' and problem like '%correct `paid`%'").await;
+    // The notification has reached the shop after all.
+    set_status("missed", &format!("order_status = 201, pay_time = {NOW}")).await;
+    has_recorded(1, "trade_no = 'missed' and problem is null").await;
+    process.stop().await;
+    world.close().await;
+}

@@ -62,6 +62,8 @@ async fn a_user_with_select_suffices_and_the_switch_closes_what_the_job_has_left
     let found = report(&shop, &world, &reader).await;
     assert!(found.has("also_closed", &["201"]) && found.has("paid_afterwards", &["202"]), "{found:#?}");
     process.stop().await;
+    let found = report(&shop, &world, &reader).await;
+    assert!(found.obstacles().contains("no process sweeps"), "{}", found.obstacles());
 
     add_order(&shop, 205, 119.9).await;
     let process = shop.run(&world, &[("OVERDUE_SWEEP_GRACE", "1day")]);

@@ -253,13 +253,14 @@ pub(crate) async fn newest_timeout(connection: &mut PgConnection) -> Result<i64,
     sqlx::query_scalar("select coalesce(max(id), 0) from outbox where event is null").fetch_one(connection).await
 }
 
-/// Records for the watch that the orders of these timeouts have a message.
+/// Records for the watch that the orders of these timeouts have a message. For an overdue order the worker does that,
+/// because it can tell a timeout from the row that the end of the order causes.
 pub(crate) async fn record_watched(connection: &mut PgConnection, rows: &[i64]) -> Result<(), sqlx::Error> {
     if !rows.is_empty() {
         let record = "insert into watched_orders as w (order_id, has_timeout, next_read_at)
             select order_id, true, least(min(due_at), '9000-01-01Z') + interval '1 second' from outbox
             where id = any($1) and kind = 'payment' group by order_id order by order_id
-            on conflict (order_id) do update set has_timeout = true where not w.has_timeout";
+            on conflict (order_id) do update set has_timeout = true where not w.has_timeout and not w.was_due";
         sqlx::query(record).bind(rows).execute(connection).await?;
     }
     Ok(())

@@ -446,6 +446,8 @@ impl OrderBook for RemoteBook {
         {
             begun.forget_ended().await?;
         }
-        self.shop.overdue(page).await
+        let Some(OverduePage { ids, next }) = self.shop.overdue(page).await? else { return Ok(None) };
+        // A service lists held orders in every round, and each would be loaded again.
+        Ok(Some(OverduePage { ids: self.table.without_held(ids).await?, next }))
     }
 }

@@ -36,6 +36,11 @@ pub trait Shop: Send + Sync + 'static {
     /// again. Otherwise Overdue remembers which closes it has begun.
     fn remembers_closes(&self) -> bool;
 
+    /// Returns true if [`Shop::pay`] can record a payment that the shop has missed.
+    fn records_payments(&self) -> bool {
+        true
+    }
+
     /// Returns true if a customer can begin a payment while the order closes, so that the trades must be read once more
     /// afterwards.
     fn can_begin_payments_late(&self) -> bool {

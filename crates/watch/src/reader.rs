@@ -49,6 +49,11 @@ impl OrderReader {
         matches!(self.place, Place::Postgres(_))
     }
 
+    /// Returns true if a payment that the shop has missed could be recorded.
+    pub(crate) fn records_payments(&self) -> bool {
+        !matches!(&self.place, Place::Shop(shop) if !shop.records_payments())
+    }
+
     /// Reads orders as an order book loads them, but writes no row about them.
     pub(crate) async fn read(&self, ids: &[OrderId], gateway: Option<&str>) -> BookResult<LoadedOrder> {
         let shop = match &self.place {

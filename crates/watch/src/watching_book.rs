@@ -100,7 +100,7 @@ impl OrderBook for WatchingBook {
         let (time, mut items) = (self.time(), HashMap::with_capacity(payments.len()));
         for payment in payments {
             let stored = Payment { id: self.reader.stored_id(&payment.id), ..payment.clone() };
-            let outcome = match self.log.record_payment(&stored, time.now()).await? {
+            let outcome = match self.log.record_payment(&stored, time.now(), self.reader.records_payments()).await? {
                 true => PaymentOutcome::Paid,
                 false => PaymentOutcome::AlreadyRecorded,
             };

@@ -106,6 +106,12 @@ async fn a_service_is_only_read_and_its_orders_get_no_rows_until_the_switch() {
         world.number("select count(*) from orders where id = 'old-order'").await == 1
     })
     .await;
+    // A round requests two pages. Only the orders that have just ended may still be loaded.
+    let (lists, loads) = (shop.calls("/orders/overdue"), shop.calls("/orders/load"));
+    eventually("twenty rounds pass", async || shop.calls("/orders/overdue") > lists + 40).await;
+    assert!(shop.calls("/orders/load") < loads + 15, "the held order is loaded in every round");
+    assert_eq!(world.overdue(&["order", "close-old", "--without-stock"]).await.status.code(), Some(2));
+    assert_eq!(shop.status("old-order"), "pending");
     let output = world.overdue(&["order", "close-old"]).await;
     assert!(String::from_utf8_lossy(&output.stdout).contains("close 1 orders"), "{output:?}");
     eventually("the old one closes", async || shop.status("old-order") == "closed").await;

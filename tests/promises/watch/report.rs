@@ -140,3 +140,58 @@ async fn missing_messages_parked_orders_silent_gateways_and_wrong_stock_speak_ag
     process.stop().await;
     world.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn faults_of_orders_that_the_shop_has_ended_speak_against_it_too() {
+    let (world, simulator) = (World::new().await, simulator().await);
+    world.stock("tea", 20).await;
+    let mut command = impatient_command(&world, &simulator, "relay,worker,sweep");
+    command.arg("--watch");
+    let process = world.start_command(command);
+    has_listed(&world).await;
+    world.watch_began_yesterday().await;
+    simulator.ledger().open("unarmed", 1999, "CNY");
+    let unarmed = "insert into orders (id, amount_minor, currency, payment_deadline)
+                   values ('unarmed', 1999, 'CNY', now() - interval '1 minute');
+                   insert into payments (order_id, gateway) values ('unarmed', 'wechat')";
+    world.execute(unarmed).await;
+    has_recorded(&world, 1, "was_due and not has_timeout").await;
+    // The end of an order with a trade causes a message, which is no timeout.
+    world.execute("update orders set status = 'cancelled'").await;
+
+    let pay = async |id: &str, transaction: &str| {
+        let paid = format!("status = 'paid', paid_at = now(), transaction_id = '{transaction}'");
+        world.execute(&format!("update orders set {paid} where id = '{id}'")).await;
+        world.execute("update inventory set reserved = reserved - 1").await;
+    };
+    let (disputed, plain) =
+        (world.order_at_gateway(&simulator, &[]).await, world.order_at_gateway(&simulator, &[]).await);
+    let (disputed, plain) = (disputed.id.as_str(), plain.id.as_str());
+    assert!(simulator.ledger().pay(disputed) && simulator.ledger().pay(plain));
+    pay(disputed, "own-1").await;
+    let transaction = simulator.ledger().trade(plain).unwrap().transaction_id.unwrap();
+    pay(plain, &transaction).await;
+    // Alipay does not know these trades, which the answers of WeChat Pay must not hide.
+    for id in (0..5).map(|n| format!("A{n}")) {
+        insert_order(&world, &id, "1 hour").await;
+        world.execute(&format!("insert into payments (order_id, gateway) values ('{id}', 'alipay')")).await;
+        pay(&id, &id).await;
+    }
+    has_recorded(
+        &world,
+        8,
+        "status <> 'pending' and order_id in (select order_id from watched_trades) or paid_at is not null",
+    )
+    .await;
+    insert_order(&world, "without-items", "1 hour").await;
+    world.execute("delete from order_items where order_id = 'without-items'").await;
+
+    let found = report(&world).await;
+    assert!(found.has("without_timeout", &["unarmed"]) && found.has("would_park", &[disputed]), "{found:#?}");
+    for part in ["another transaction, own-1", "payment gateway alipay", "no pending order has items"] {
+        assert!(found.obstacles().contains(part), "{part}: {}", found.obstacles());
+    }
+    assert!(text(&world).await.1.contains("wechat has the trades of 2 of 2 orders"));
+    process.stop().await;
+    world.close().await;
+}

@@ -44,6 +44,21 @@ async fn a_process_does_not_start_beside_one_in_the_other_mode() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_process_that_only_an_outage_has_made_silent_keeps_the_mode() {
+    let world = World::new().await;
+    watching(&world, &["--only", "sweep"]).await.stop().await;
+    let row = "insert into processes (id, host, pid, version, roles, started_at, seen_at)
+               values (gen_random_uuid(), 'cut-off', 7, '1', '{sweep}', now(), now() - interval '1 minute')";
+    world.execute(row).await;
+    let mut stray = world.start(&["run"]);
+    stray.says("checking whether they still run").await;
+    world.execute("update processes set seen_at = now()").await;
+    assert_eq!(stray.ended().await.code(), Some(2));
+    assert_eq!(world.number("select count(ended_at) from watch_mode").await, 0);
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_start_that_fails_does_not_end_the_watch() {
     let world = World::bare(&[]).await;
     let process = watching(&world, &["--only", "sweep"]).await;
@@ -115,6 +130,9 @@ async fn on_the_way_back_a_refund_that_has_begun_is_completed_and_no_other_begin
     let process = world.start_command(impatient_command(&world, &simulator, "sweep"));
     eventually("a refund has begun", async || world.number("select count(*) from refunds").await == 1).await;
     process.stop().await;
+    // No message leads to this order.
+    let unseen = late().await;
+    world.execute("delete from outbox").await;
 
     let mut command = impatient_command(&world, &simulator, "relay,worker,sweep");
     command.arg("--watch");
@@ -122,7 +140,7 @@ async fn on_the_way_back_a_refund_that_has_begun_is_completed_and_no_other_begin
     has_listed(&world).await;
     let kept = late().await;
     world.execute(&format!("insert into outbox (order_id, due_at) values ('{kept}', now())")).await;
-    has_recorded(&world, 1, &format!("order_id = '{kept}' and transaction_id is not null")).await;
+    has_recorded(&world, 2, &format!("order_id in ('{kept}', '{unseen}') and transaction_id is not null")).await;
     let succeeded = "select count(*) from refunds where state = 'succeeded'";
     eventually("the refund arrives", async || world.number(succeeded).await == 1).await;
     let state = |id: &order::OrderId| simulator.ledger().trade(id.as_str()).unwrap().state;
@@ -148,6 +166,8 @@ async fn a_first_watch_lets_wrong_settings_of_a_gateway_be_corrected() {
     // The default gateway would otherwise get a row for an order that the shop ends.
     insert_order(&world, "cancelled-1", "1 hour").await;
     world.cancel(&"cancelled-1".parse().unwrap()).await.unwrap();
+    insert_order(&world, "deleted-1", "1 hour").await;
+    world.execute("delete from orders where id = 'deleted-1'").await;
     process.stop().await;
     assert!(world.overdue(&["gateway", "forget", "wechat"]).await.status.success());
     start(None).await.stop().await;

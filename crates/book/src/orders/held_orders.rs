@@ -36,3 +36,12 @@ pub async fn close_held_shop_orders(client: &Client) -> Result<Option<i64>, Book
     });
     Ok(Some(known + rows.await?.first().map_or(Ok(0), |row| row.try_get(0))?))
 }
+
+/// Returns the number of orders that the switch from watching has held, or 0 if they have been released.
+///
+/// # Errors
+/// [`BookError`] if the database cannot be queried.
+pub async fn held_at_switch(client: &Client) -> Result<i64, BookError> {
+    let count = "select coalesce((select held from watch_mode, order_book where held_before is not null), 0)";
+    query_value(client, count, &[]).await
+}

@@ -13,7 +13,7 @@ mod stock_repairs;
 mod sweep_lock;
 
 pub use self::column_types::unfit_columns;
-pub use self::held_orders::{close_held_orders, close_held_shop_orders};
+pub use self::held_orders::{close_held_orders, close_held_shop_orders, held_at_switch};
 pub use self::order_book::{
     Actor, BookResult, CloseRequest, ClosedOrder, EarlyTimeout, Hold, ItemReply, LoadedOrder, Obstacle, ObstacleKind,
     OrderBook, OverduePage, PageCursor, PageRequest, Payment, PaymentOutcome, RecordedTrade, Reply, Revision,

@@ -38,14 +38,23 @@ pub struct Comparison {
     pub without_timeout: OrderGroup,
     /// Orders that would need an operator.
     pub would_park: OrderGroup,
-    /// Orders about which a gateway gave no usable answer, unless gateways have answered since the order ended.
+    /// Orders about which a gateway has given no usable answer yet.
     pub unanswered: OrderGroup,
     /// Orders without a decision ten minutes after their deadline.
     pub undecided: OrderGroup,
-    /// Number of paid orders whose gateway has answered.
-    pub paid_queried: i64,
-    /// Number of those whose gateway has the trade.
-    pub paid_confirmed: i64,
+    /// Answers of each gateway about orders that are paid in the shop.
+    pub gateways: Vec<KnownTrades>,
+}
+
+/// Evidence that the trade numbers and the merchant account of a gateway are right.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct KnownTrades {
+    /// Name of the gateway.
+    pub gateway: String,
+    /// Number of paid orders about which it has answered, without those whose payment another gateway has.
+    pub paid_orders: i64,
+    /// Number of those whose trade it has.
+    pub known: i64,
 }
 
 /// Orders with the same fate.
@@ -117,7 +126,7 @@ impl WatchedOrder {
 
 const GROUPS: &str = include_str!("groups.sql");
 
-/// Columns of `groups.sql`, in the order in which [`compare`] takes them.
+/// Columns of `groups.sql` that stand for a group.
 const NAMES: [&str; 11] = [
     "would_close",
     "also_closed",
@@ -139,9 +148,15 @@ const FIGURES: &str = "count(*) as seen,
     percentile_disc('{0.5, 0.99, 1}'::float8[]) within group (order by extract(epoch from decided_at - payment_deadline)::float8)
         filter (where would_close and has_timeout and not has_trades and seen_at <= payment_deadline) as direct_delays,
     percentile_disc('{0.5, 0.99, 1}'::float8[]) within group (order by extract(epoch from ended_at - payment_deadline)::float8)
-        filter (where also_closed and is_due_in_watch) as job_delays,
-    count(*) filter (where status = 'paid' and (transaction_id is not null or t.is_seen is not null)) as paid_queried,
-    count(*) filter (where status = 'paid' and (transaction_id is not null or t.is_seen)) as paid_confirmed";
+        filter (where also_closed and is_due_in_watch) as job_delays";
+
+/// Statement for [`KnownTrades`].
+const KNOWN_TRADES: &str = "select gateway, count(*), count(*) filter (where is_seen)
+    from (select gateway, true as is_seen from watched where status = 'paid' and transaction_id is not null
+          union all
+          select t.gateway, bool_or(t.is_seen) from watched w join watched_trades t using (order_id)
+          where w.status = 'paid' and w.transaction_id is null group by t.gateway, order_id) answer
+    group by 1 order by 1";
 
 /// Compares the orders that were due or active since this time, in one snapshot. Each group lists at most
 /// `orders_max` of its orders.
@@ -154,10 +169,9 @@ pub async fn compare(client: &Client, since: Option<OffsetDateTime>, orders_max:
     let snapshot = connection.build_transaction().isolation_level(IsolationLevel::RepeatableRead).read_only(true);
     let snapshot = snapshot.start().await?;
     let counts = NAMES.map(|name| format!("count(*) filter (where {name}) as {name}")).join(", ");
-    let count = format!(
-        "{GROUPS} select {FIGURES}, {counts} from grouped
-         left join (select order_id, bool_or(is_seen) as is_seen from watched_trades group by 1) t using (order_id)"
-    );
+    let count = format!("{GROUPS} select {FIGURES}, {counts} from grouped");
+    snapshot.batch_execute("set local statement_timeout = '10min'").await?;
+    let trades = snapshot.query(&format!("{GROUPS} {KNOWN_TRADES}"), &[&since]).await?;
     let row = snapshot.query_one(&count, &[&since]).await?;
     let group = async |name: &str| -> Result<OrderGroup, BookError> {
         let count = row.try_get(name)?;
@@ -180,8 +194,7 @@ pub async fn compare(client: &Client, since: Option<OffsetDateTime>, orders_max:
         would_park: group("would_park").await?,
         unanswered: group("unanswered").await?,
         undecided: group("undecided").await?,
-        paid_queried: row.try_get("paid_queried")?,
-        paid_confirmed: row.try_get("paid_confirmed")?,
+        gateways: trades.iter().map(known_trades).collect::<Result<_, _>>()?,
     })
 }
 
@@ -212,6 +225,10 @@ async fn orders_of(
         })
     };
     snapshot.query(&list, &[&since, &i64::from(orders_max)]).await?.iter().map(order).collect()
+}
+
+fn known_trades(row: &Row) -> Result<KnownTrades, BookError> {
+    Ok(KnownTrades { gateway: row.try_get(0)?, paid_orders: row.try_get(1)?, known: row.try_get(2)? })
 }
 
 fn delays(row: &Row, column: &str) -> Result<Option<Delays>, BookError> {

@@ -24,8 +24,9 @@ grouped as not materialized (
            was_due and not has_timeout and is_due_in_watch
                and (decision is not null or payment_deadline < now - interval '10 seconds') as without_timeout,
            problem_kind = 'order' as would_park,
+           -- An order that has ended without an open trade is not queried again, so any later answer counts for it.
            problem_kind = 'gateway'
-               and (status = 'pending' and decision is null
+               and (status = 'pending' and decision is null or next_query_at is not null
                     or problem_at > (select coalesce(max(answered_at), '-infinity') from watched_trades)) as unanswered,
            status = 'pending' and decision is null and problem_kind is null
                and payment_deadline >= first_deadline and greatest(payment_deadline, seen_at) < now - interval '10 minutes' as undecided

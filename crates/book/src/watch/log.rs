@@ -113,23 +113,23 @@ impl WatchLog {
         super::schedule::order_ids(&query_rows(&self.client, &record, &[&ids, &now]).await?)
     }
 
-    /// Records a payment that a gateway has reported. Returns true if it would pay its order.
+    /// Records a payment that a gateway has reported. Returns true if it would pay its order. `is_recordable` is true if
+    /// Overdue could record a payment that the shop has missed.
     ///
     /// # Errors
     /// [`BookError`] if it cannot be recorded.
-    pub async fn record_payment(&self, payment: &Payment, now: OffsetDateTime) -> Result<bool, BookError> {
-        let record = "update watched_orders
-            set gateway = $2, trade_no = $3, transaction_id = $4, paid_at = $5, amount_minor = $6, currency = $7,
-                decision = coalesce(decision, case when status = 'pending' then 'pay' end),
-                decided_at = coalesce(decided_at, case when status = 'pending' then $8::timestamptz end),
-                next_query_at = null, problem_kind = null, problem = null
-            where order_id = $1
-            returning coalesce(decision = 'pay' and decided_at = $8, false)";
+    pub async fn record_payment(
+        &self,
+        payment: &Payment,
+        now: OffsetDateTime,
+        is_recordable: bool,
+    ) -> Result<bool, BookError> {
+        let record = include_str!("record_payment.sql");
         let Payment { id, gateway, trade_no, receipt, .. } = payment;
         let (id, amount) = (id.as_str(), &receipt.amount);
         let (transaction, paid_at) = (&receipt.transaction_id, &receipt.paid_at);
-        let arguments: [&(dyn tokio_postgres::types::ToSql + Sync); 8] =
-            [&id, gateway, trade_no, transaction, paid_at, &amount.minor, &amount.currency, &now];
+        let arguments: [&(dyn tokio_postgres::types::ToSql + Sync); 9] =
+            [&id, gateway, trade_no, transaction, paid_at, &amount.minor, &amount.currency, &now, &is_recordable];
         let rows = query_rows(&self.client, record, &arguments).await?;
         Ok(rows.first().map(|row| row.try_get(0)).transpose()?.unwrap_or(false))
     }

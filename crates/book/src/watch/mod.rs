@@ -14,8 +14,8 @@ mod mode;
 mod schedule;
 mod stock_sample;
 
-pub use self::comparison::{Comparison, Delays, OrderGroup, WatchedOrder, compare, watched_among};
+pub use self::comparison::{Comparison, Delays, KnownTrades, OrderGroup, WatchedOrder, compare, watched_among};
 pub use self::log::{OrderReading, WatchLog, WatchedState, WatchedTrade};
 pub(crate) use self::mode::UNGUARDED;
 pub use self::mode::{CATCH_UP, Mode, WATCHING, WatchPeriod, switch_mode, watch_period};
-pub use self::stock_sample::{SampledItem, stock_sample};
+pub use self::stock_sample::{SampledItem, has_reserved_stock_without_items, stock_sample};

@@ -37,7 +37,8 @@ recorded as (
                    case when excluded.status <> 'pending' and ends then excluded.next_query_at when not is_new then w.next_query_at end
             from (select coalesce(excluded.status = 'pending' and w.status <> 'pending' and excluded.payment_deadline <> w.payment_deadline, false) as is_new,
                          coalesce(w.status, 'pending') in ('pending', 'unknown') as ends) change),
-        has_timeout = w.has_timeout or excluded.has_timeout,
+        -- The end of an order causes a message, too.
+        has_timeout = w.has_timeout or excluded.has_timeout and (excluded.status = 'pending' or not w.was_due),
         has_trades = w.has_trades or excluded.has_trades,
         next_read_at = excluded.next_read_at
     returning w.order_id, w.decision, w.next_query_at, w.seen_at

@@ -44,8 +44,8 @@ pub(super) async fn examine_contents(
     let is_led = book::has_sweep_leader(client).await?;
     match sweep(&*settings.orders.book(client), is_led).await {
         Ok(finding) => findings.extend(finding),
-        // The examination of the shop reports that it cannot be reached.
-        Err(_) if settings.orders.shop().is_some() => {}
+        // The examination of the shop reports that it cannot be reached. A watch refuses the list, which also tidies up.
+        Err(_) if settings.orders.shop().is_some() => findings.extend(missing_sweep(is_led)),
         Err(error) => return Err(error.into()),
     }
     findings.extend(parked_messages(client).await?);
@@ -182,8 +182,12 @@ async fn sweep(book: &dyn OrderBook, is_led: bool) -> Result<Option<Finding>, Bo
         let advice = "add such a list to the order book, or monitor the orders past their deadline yourself";
         return Ok(Some(Finding::new("sweep", problem, advice)));
     }
+    Ok(missing_sweep(is_led))
+}
+
+fn missing_sweep(is_led: bool) -> Option<Finding> {
     let advice = "start a process with the role sweep: without it, orders whose messages are lost stay pending";
-    Ok((!is_led).then(|| Finding::new("sweep", "no process sweeps", advice)))
+    (!is_led).then(|| Finding::new("sweep", "no process sweeps", advice))
 }
 
 async fn parked_messages(client: &Client) -> Result<Vec<Finding>, Failure> {

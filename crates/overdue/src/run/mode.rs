@@ -1,8 +1,8 @@
 //! Agreement of all processes on whether the deployment watches or closes. The first process that starts decides.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use book::{Mode, ProcessRow, Processes};
+use book::{Mode, ProcessRow, Processes, SILENT_AFTER};
 use database::Client;
 use tokio_util::sync::CancellationToken;
 
@@ -15,22 +15,25 @@ const RETRY_EVERY: Duration = Duration::from_millis(500);
 const COMPARE_EVERY: Duration = Duration::from_secs(5);
 
 /// Fails if processes run in the other mode. The heartbeat of one that was killed stays for some seconds, so this waits
-/// until each has either sent another one or become silent.
-pub(super) async fn refuse_other_mode(client: &Client, mode: Mode) -> Result<(), Failure> {
-    let processes = Processes::new(client.clone());
+/// until each has either sent another one or become silent. Silent ones get the time `patience` to send one.
+pub(super) async fn refuse_other_mode(client: &Client, mode: Mode, patience: Duration) -> Result<(), Failure> {
+    let (processes, begun) = (Processes::new(client.clone()), Instant::now());
     let mut before: Option<Vec<ProcessRow>> = None;
     while Mode::of(client).await? != mode {
-        let living: Vec<ProcessRow> = processes.all().await?.into_iter().filter(|row| !row.is_silent()).collect();
-        if living.is_empty() {
+        let rows = processes.all().await?;
+        if rows.is_empty() || rows.iter().all(ProcessRow::is_silent) && begun.elapsed() >= patience {
             break;
         }
         let before = before.get_or_insert_with(|| {
-            tracing::info!("processes ran in the other mode a moment ago; checking whether they still do");
-            living.clone()
+            tracing::info!("processes of the other mode have not stopped cleanly; checking whether they still run");
+            rows.clone()
         });
         let is_same =
             |row: &ProcessRow, old: &ProcessRow| (&row.heartbeat.id, row.seen_at) == (&old.heartbeat.id, old.seen_at);
-        if let Some(row) = living.iter().find(|row| !before.iter().any(|old| is_same(row, old))) {
+        // The heartbeat may also be that of a process which has just made the same switch.
+        if let Some(row) = rows.iter().find(|row| !before.iter().any(|old| is_same(row, old)))
+            && Mode::of(client).await? != mode
+        {
             return Err(conflict(mode, &format!("process {} on {}", row.heartbeat.pid, row.heartbeat.host)));
         }
         tokio::time::sleep(RETRY_EVERY).await;
@@ -41,7 +44,8 @@ pub(super) async fn refuse_other_mode(client: &Client, mode: Mode) -> Result<(),
 /// Switches the deployment to this mode, unless it has it.
 pub(super) async fn enter(client: &Client, mode: Mode) -> Result<(), Failure> {
     while Mode::of(client).await? != mode {
-        refuse_other_mode(client, mode).await?;
+        // After an outage of the database, all processes are silent although they run.
+        refuse_other_mode(client, mode, SILENT_AFTER).await?;
         if book::switch_mode(client, mode).await?
             && let Some(period) = book::watch_period(client).await?.filter(|_| mode == Mode::Closing)
         {

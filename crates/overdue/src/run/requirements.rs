@@ -83,7 +83,7 @@ impl DatabaseRequirements<'_> {
         match self.settings.mode.mode() {
             // A watch begins first, so that the following registrations change no order either.
             Mode::Watching => mode::enter(&client, Mode::Watching).await?,
-            Mode::Closing => mode::refuse_other_mode(&client, Mode::Closing).await?,
+            Mode::Closing => mode::refuse_other_mode(&client, Mode::Closing, std::time::Duration::ZERO).await?,
         }
         let settles = settles(self.roles);
         if settles || self.roles.contains(&Role::Console) {

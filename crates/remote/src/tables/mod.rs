@@ -102,6 +102,10 @@ impl Shop for ShopTables {
         self.settle_payments(payments, by).await
     }
 
+    fn records_payments(&self) -> bool {
+        self.payment_service.is_some() || self.database.records_payments()
+    }
+
     fn remembers_closes(&self) -> bool {
         false
     }

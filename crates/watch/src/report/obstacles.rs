@@ -1,6 +1,6 @@
 //! Facts of a report that speak against switching over.
 
-use book::{Comparison, Flaw, OrderGroup};
+use book::{Comparison, Flaw, KnownTrades, OrderGroup};
 
 use super::Report;
 
@@ -14,7 +14,7 @@ const PAID_ORDERS_MIN: i64 = 5;
 pub(super) fn find(report: &Report) -> Vec<Flaw> {
     let mut found = of_search(report);
     found.extend(of_groups(&report.comparison));
-    let Comparison { would_close, direct_delays, paid_queried, paid_confirmed, .. } = &report.comparison;
+    let Comparison { would_close, direct_delays, gateways, .. } = &report.comparison;
     if would_close.count == 0 {
         let advice = "let it watch longer. If the shop's own job always comes first, make that later than the deadline";
         found.push(Flaw::new("the watch", "has not seen an order that it would close", advice));
@@ -24,10 +24,11 @@ pub(super) fn find(report: &Report) -> Vec<Flaw> {
         let advice = "look for slow statements and outages in the log of the worker";
         found.push(Flaw::new("closes", problem, advice));
     }
-    if *paid_queried >= PAID_ORDERS_MIN && *paid_confirmed == 0 {
-        let problem = format!("have none of the trades of {paid_queried} paid orders, so paid orders could close");
+    let knows_none = |trades: &&KnownTrades| trades.paid_orders >= PAID_ORDERS_MIN && trades.known == 0;
+    for KnownTrades { gateway, paid_orders, .. } in gateways.iter().filter(knows_none) {
+        let problem = format!("has none of the trades of {paid_orders} paid orders, so paid orders could close");
         let advice = "compare the trade numbers and the merchant account with the gateway's back office";
-        found.push(Flaw::new("payment gateways", problem, advice));
+        found.push(Flaw::new(format!("payment gateway {gateway}"), problem, advice));
     }
     if let Some(problem) = &report.period.closing_problem {
         let advice = "grant the rights of docs/database-roles.sql, and make the views updatable (docs/own-tables.md)";
@@ -110,8 +111,9 @@ mod tests {
             closed_although_paid: some(),
             missed_payments: some(),
             direct_delays: Some(Delays { p50_s: 0.01, p99_s: 0.1, max_s: 60.0 }),
-            paid_queried: 100,
-            paid_confirmed: 1,
+            gateways: [("alipay", 100, 1), ("http", 4, 0), ("wechat", 100, 100)]
+                .map(|(name, paid_orders, known)| KnownTrades { gateway: name.to_owned(), paid_orders, known })
+                .into(),
             ..Comparison::default()
         };
         let pending = Some(PendingOrders { in_shop: Some(5), seen: 4, held: 2, ..PendingOrders::default() });
@@ -130,7 +132,7 @@ mod tests {
             ("no usable answer", |report| report.comparison.unanswered.count = 1),
             ("no decision", |report| report.comparison.undecided.count = 1),
             ("slow", |report| report.comparison.direct_delays.as_mut().unwrap().p99_s = 11.0),
-            ("none of the trades", |report| report.comparison.paid_confirmed = 0),
+            ("none of the trades", |report| report.comparison.gateways[0].known = 0),
             ("cannot close", |report| report.period.closing_problem = Some("permission denied".to_owned())),
             ("not found by the watch", |report| report.pending.as_mut().unwrap().missed = 1),
             ("not listed", |report| report.period.is_listed = false),

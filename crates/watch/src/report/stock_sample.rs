@@ -59,6 +59,10 @@ async fn of_postgres(client: &Client, has_pending: bool) -> Result<(StockSample,
     if items.is_empty() && !has_pending {
         return Ok((StockSample::NoOrders, flaws));
     }
+    if items.is_empty() && book::has_reserved_stock_without_items(client).await? {
+        let problem = "is reserved, but no pending order has items, so closes would return none";
+        flaws.push(Flaw::new("stock", problem, "fill order_items, or correct its view (docs/own-tables.md)"));
+    }
     for SampledItem { order, sku, quantity, stock, problem } in items {
         let (available, reserved) = match stock {
             Some([available, then, reserved, left]) => {

@@ -34,8 +34,13 @@ async fn release(client: &Client, stock: &OldStock) -> Result<i64, Failure> {
     }
     let location = book::registered_order_location(client).await?;
     if location == Some(OrderLocation::ShopService) {
-        // The service decides about the stock.
-        return Ok(book::close_held_orders(client, true).await?);
+        // Overdue has rows only for those that the sweep has reached.
+        let held = book::held_at_switch(client).await?;
+        if held > 0 && stock.without_stock {
+            let problem = "the shop's service decides about the stock: run the command without --without-stock";
+            return Err(Failure::settings(problem.to_owned()));
+        }
+        return Ok(book::close_held_orders(client, true).await?.max(held));
     }
     if matches!(location, Some(OrderLocation::ShopTables(_))) {
         return match stock.without_stock {

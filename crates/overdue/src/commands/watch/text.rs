@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use book::{Comparison, Delays, Flaw, OrderGroup, WatchedOrder};
+use book::{Comparison, Delays, Flaw, KnownTrades, OrderGroup, WatchedOrder};
 use comfy_table::{Table, presets};
 use console::{duration, number};
 use order::Deadline;
@@ -124,6 +124,9 @@ fn obstacles(Report { comparison, obstacles, .. }: &Report) -> Vec<String> {
         (&comparison.undecided, "have no decision"),
     ];
     let mut answers: Vec<String> = groups.into_iter().filter_map(|(orders, fate)| group(orders, fate)).collect();
+    answers.extend(comparison.gateways.iter().map(|KnownTrades { gateway, paid_orders, known }| {
+        format!("{} has the trades of {} of {} that are paid", escape(gateway), number(*known), orders(*paid_orders))
+    }));
     answers.push(match obstacles.is_empty() {
         true => "no missing right, slow statement, parked order or unreachable gateway was found".to_owned(),
         false => "see the findings below".to_owned(),

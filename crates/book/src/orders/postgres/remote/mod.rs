@@ -22,7 +22,7 @@ pub use self::shop_search::{PendingOrder, SearchState, ShopOutage, ShopSearch};
 use self::upsert_columns::{ORDERS_MAX, UPSERT, UpsertColumns};
 use super::PostgresBook;
 use super::settle::{REFUNDED_OR_SHARED, close};
-use crate::sql::is_connection_error;
+use crate::sql::{is_connection_error, query_rows};
 use crate::{Actor, BookError, BookResult, CloseRequest, ClosedOrder, OrderBook as _, Payment};
 
 /// Table of the rows about remote orders.
@@ -52,6 +52,22 @@ impl RemoteOrderTable {
     #[must_use]
     pub fn book(&self) -> &PostgresBook {
         &self.book
+    }
+
+    /// Returns these orders without those whose rows show that they are held since a switch.
+    ///
+    /// # Errors
+    /// [`BookError`] if the rows cannot be read.
+    pub async fn without_held(&self, mut ids: Vec<OrderId>) -> Result<Vec<OrderId>, BookError> {
+        let find =
+            "select o.id from order_book b join orders o on o.id = any($1) and o.payment_deadline < b.held_before
+                    where b.is_only and o.status = 'pending' and not exists (
+                        select from order_log l where l.order_id = o.id and l.at >= b.switched_at)";
+        let texts: Vec<&str> = ids.iter().map(OrderId::as_str).collect();
+        let rows = query_rows(&self.book.client, find, &[&texts]).await?;
+        let held: HashSet<&str> = rows.iter().map(|row| row.try_get(0)).collect::<Result<_, _>>()?;
+        ids.retain(|id| !held.contains(id.as_str()));
+        Ok(ids)
     }
 
     /// Inserts and updates rows as the shop's service reports the orders. Existing rows keep their status, which
