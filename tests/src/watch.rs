@@ -50,7 +50,8 @@ impl WatchReport {
 }
 
 impl World {
-    /// Returns the number and a digest of the rows of every table in every schema, but for those about Overdue's own work.
+    /// Returns the number and a digest of the rows of every table in every schema, but for those about Overdue's own
+    /// work.
     pub async fn digests(&self) -> BTreeMap<String, String> {
         let tables = "select format('%I.%I', schemaname, tablename) from pg_tables
                       where schemaname not in ('pg_catalog', 'information_schema') and tablename <> all($1::text::name[])";

@@ -10,13 +10,15 @@
 //! | `timers` | deadlines without an order |
 //! | `money` | gateways, trades and refunds |
 //! | `parked` | messages that wait for a person |
-//! | `watch` | the mode of the deployment, and what it would have done while it watched |
+//! | `mode` | whether the deployment watches or closes |
+//! | `watch` | what it would have done while it watched |
 //! | `check` | checks for doctor, audit and metrics |
 //! | `monitoring` | data for the console: processes, steps of orders, actions of operators |
 //! | `registered_services`, `table_places` | what belongs to this database, and not to a copy of it |
 //! | `sql` | errors, and helpers for all statements |
 
 mod check;
+mod mode;
 mod money;
 mod monitoring;
 mod orders;
@@ -30,6 +32,7 @@ mod watch;
 
 pub use check::*;
 pub use database::ServerTime;
+pub use mode::*;
 pub use money::*;
 pub use monitoring::*;
 pub use orders::*;

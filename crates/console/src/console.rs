@@ -12,8 +12,8 @@ use tokio_util::task::TaskTracker;
 use worker::PassiveClose;
 
 use crate::access::Access;
-use crate::page::watch::ReportCache;
 use crate::refusal_limiter::RefusalLimiter;
+use crate::report_cache::ReportCache;
 use crate::snapshot::{Queues, Snapshots};
 
 /// Connections and settings that the console needs from its process.

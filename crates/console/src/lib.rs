@@ -28,6 +28,7 @@ mod paid_meter;
 mod parameters;
 mod reference;
 mod refusal_limiter;
+mod report_cache;
 mod router;
 #[cfg(test)]
 mod samples;

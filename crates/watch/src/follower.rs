@@ -12,9 +12,9 @@ use trace::Throttle;
 
 use crate::{OrderReader, WatchingBook};
 
-/// Work of the sweep's leader for the watch. After each switch it gives the pending orders timeouts, so that they are on
-/// time with or without a message of the shop. During a watch it lists the pending orders, and reads overdue ones again
-/// until the shop has ended them.
+/// Work of the sweep's leader for the watch. After each switch it gives the pending orders timeouts, so that they are
+/// on time with or without a message of the shop. During a watch it lists the pending orders, and reads overdue ones
+/// again until the shop has ended them.
 pub struct Follower {
     reader: OrderReader,
     log: WatchLog,

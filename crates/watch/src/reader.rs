@@ -25,7 +25,8 @@ enum Place {
     Shop(Arc<dyn Shop>),
 }
 
-/// Start of a trade for which the shop reports no time. The watch replaces it by the time at which it first saw the order.
+/// Start of a trade for which the shop reports no time. The watch replaces it by the time at which it first saw the
+/// order.
 pub(crate) const UNKNOWN_START: OffsetDateTime = OffsetDateTime::UNIX_EPOCH;
 
 /// Number of pending orders that one statement lists.

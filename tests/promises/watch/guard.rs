@@ -177,8 +177,8 @@ async fn api_console_commands_and_repairs_change_nothing_while_timers_go_on() {
     world.close().await;
 }
 
-/// Leaves work for the sweep's repairs and for an operator: an order that is paid after its close, one that is deleted, and
-/// a refund.
+/// Leaves work for the sweep's repairs and for an operator: an order that is paid after its close, one that is deleted,
+/// and a refund.
 async fn close_and_revive(world: &World, revived: &OrderId, deleted: &OrderId) {
     super::close_by_job(world, revived.as_str()).await;
     world
@@ -201,7 +201,7 @@ async fn the_database_refuses_every_process_that_still_closes_but_not_the_shop()
     let world = World::new().await;
     world.stock("tea", 10).await;
     let order = world.overdue_order("tea").await;
-    assert!(book::switch_mode(&world.client(1, Purpose::Shop), Mode::Watching).await.unwrap());
+    assert!(book::switch_mode(&world.client(1, Purpose::Shop), Mode::Watching, book::SILENT_AFTER).await.unwrap());
     let refusal = world.book().close_due(&[order.id], &Actor::on_timeout("worker"), None).await.unwrap_err();
     assert_eq!(refusal, BookError::Misconfigured(book::WATCHING.to_owned()));
 
@@ -218,7 +218,7 @@ async fn the_database_refuses_every_process_that_still_closes_but_not_the_shop()
     assert_eq!(world.number("select max(oldest_program) from overdue_migrations").await, 29);
 
     insert_order(&world, "of-the-shop", "1 hour").await;
-    assert!(book::switch_mode(&world.client(1, Purpose::Shop), Mode::Closing).await.unwrap());
+    assert!(book::switch_mode(&world.client(1, Purpose::Shop), Mode::Closing, book::SILENT_AFTER).await.unwrap());
     assert_eq!(world.number("select max(oldest_program) from overdue_migrations").await, 18);
     old.close().await.unwrap();
     world.close().await;

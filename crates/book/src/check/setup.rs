@@ -9,9 +9,9 @@ use tokio_postgres::error::SqlState;
 
 use super::rights::{Right, rights};
 use crate::BookError;
+use crate::mode::UNGUARDED;
 use crate::orders::sweep_lock_holders;
 use crate::sql::{is_connection_error, query_value};
-use crate::watch::UNGUARDED;
 
 /// Finding with advice.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]

@@ -85,7 +85,8 @@ pub trait OrderBook: Send + Sync {
     /// [`BookError`] if nothing was recorded, or if the result is unknown.
     async fn record_unmatched_payments(&self, payments: &[UnmatchedPayment]) -> Result<(), BookError>;
 
-    /// Records why orders could not be settled. Only the watch needs that: otherwise their messages are retried or parked.
+    /// Records why orders could not be settled. Only the watch needs that: otherwise their messages are retried or
+    /// parked.
     ///
     /// # Errors
     /// [`BookError`] if nothing was recorded, or if the result is unknown.

@@ -3,6 +3,7 @@ use std::collections::HashMap;
 use database::Client;
 use order::{Deadline, OrderId, OrderStatus};
 use time::OffsetDateTime;
+use tokio_postgres::Row;
 
 use crate::sql::query_rows;
 use crate::{BookError, Obstacle, ObstacleKind, Payment, TradeNote};
@@ -110,11 +111,11 @@ impl WatchLog {
              returning w.order_id"
         );
         let ids: Vec<&str> = ids.iter().map(OrderId::as_str).collect();
-        super::schedule::order_ids(&query_rows(&self.client, &record, &[&ids, &now]).await?)
+        order_ids(&query_rows(&self.client, &record, &[&ids, &now]).await?)
     }
 
-    /// Records a payment that a gateway has reported. Returns true if it would pay its order. `is_recordable` is true if
-    /// Overdue could record a payment that the shop has missed.
+    /// Records a payment that a gateway has reported. Returns true if it would pay its order. `is_recordable` is true
+    /// if Overdue could record a payment that the shop has missed.
     ///
     /// # Errors
     /// [`BookError`] if it cannot be recorded.
@@ -189,4 +190,13 @@ impl WatchLog {
         let rows = query_rows(&self.client, find, &[&ids]).await?;
         rows.iter().map(|row| Ok((row.try_get(0)?, row.try_get(1)?))).collect()
     }
+}
+
+/// Returns the valid IDs in the column `order_id`.
+pub(super) fn order_ids(rows: &[Row]) -> Result<Vec<OrderId>, BookError> {
+    let mut ids = Vec::with_capacity(rows.len());
+    for row in rows {
+        ids.extend(OrderId::new(row.try_get("order_id")?).ok());
+    }
+    Ok(ids)
 }

@@ -2,12 +2,11 @@
 
 use order::OrderId;
 use time::OffsetDateTime;
-use tokio_postgres::Row;
 
-use super::{CATCH_UP, WatchLog};
+use super::log::{WatchLog, order_ids};
 use crate::orders::pending_orders;
 use crate::sql::query_rows;
-use crate::{BookError, OverduePage, PageCursor, PageRequest, PendingOrder};
+use crate::{BookError, CATCH_UP, OverduePage, PageCursor, PageRequest, PendingOrder};
 
 /// Maximum number of orders that one statement writes.
 const ORDERS_MAX: usize = 2048;
@@ -153,13 +152,4 @@ impl WatchLog {
                     where order_id = any($1) and payment_deadline < (select begun_at from watch_mode where is_only)";
         order_ids(&query_rows(&self.client, find, &[&ids]).await?)
     }
-}
-
-/// Returns the valid IDs in the column `order_id`.
-pub(super) fn order_ids(rows: &[Row]) -> Result<Vec<OrderId>, BookError> {
-    let mut ids = Vec::with_capacity(rows.len());
-    for row in rows {
-        ids.extend(OrderId::new(row.try_get("order_id")?).ok());
-    }
-    Ok(ids)
 }

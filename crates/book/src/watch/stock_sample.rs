@@ -12,7 +12,8 @@ pub struct SampledItem {
     pub sku: String,
     /// Ordered quantity.
     pub quantity: String,
-    /// Available and reserved stock, each before and after a close. `None` if the order has ended, or the SKU is missing.
+    /// Available and reserved stock, each before and after a close. `None` if the order has ended, or the SKU is
+    /// missing.
     pub stock: Option<[String; 4]>,
     /// Reason why a close would leave the stock wrong.
     pub problem: Option<String>,
@@ -60,7 +61,8 @@ pub async fn stock_sample(client: &Client, orders_max: u32) -> Result<Vec<Sample
     query_rows(client, sample, &[&i64::from(orders_max)]).await?.iter().map(item).collect()
 }
 
-/// Returns true if stock is reserved although no pending order has an item, as with a view that joins the wrong columns.
+/// Returns true if stock is reserved although no pending order has an item, as with a view that joins the wrong
+/// columns.
 ///
 /// # Errors
 /// [`BookError`] if the tables cannot be queried.

@@ -1,19 +1,19 @@
 //! Page of the watch: the report of `overdue watch`.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use askama::Template;
 use axum::extract::{Extension, State};
 use axum::response::Response;
 use book::{Delays, OrderGroup, WatchedOrder};
-use tokio::sync::Mutex;
 use watch::{PendingOrders, Report, StockSample};
 
 use crate::console::Console;
 use crate::format::{duration_in, number, plain};
 use crate::layout::{Layout, render};
 use crate::page_request::PageRequest;
+use crate::report_cache::LastReport;
 use crate::text::fill;
 
 #[derive(Template)]
@@ -23,29 +23,10 @@ struct WatchPage {
     report: LastReport,
 }
 
-/// Report, or the reason why there is none. `None` means that the deployment has never watched.
-type LastReport = Result<Option<Arc<Report>>, String>;
-
-/// `ReportCache` lets all tabs share a report, because each one lists the shop's pending orders and tries closes.
-#[derive(Default)]
-pub(crate) struct ReportCache(Mutex<Option<(Instant, LastReport)>>);
-
-/// Time for which a report is shown again.
-const FRESH_FOR: Duration = Duration::from_secs(10);
-
 pub(crate) async fn show(State(console): State<Arc<Console>>, Extension(request): Extension<PageRequest>) -> Response {
     let title = request.texts().watch;
     let l = Layout::new(&console, request, title).await.still();
-    let mut cached = console.watch_report.0.lock().await;
-    let report = match cached.take().filter(|(at, _)| at.elapsed() < FRESH_FOR) {
-        Some(fresh) => fresh,
-        None => {
-            let report = console.context.checks.watch().await.map(|report| report.map(Arc::new));
-            (Instant::now(), report)
-        }
-    };
-    let report = cached.insert(report).1.clone();
-    drop(cached);
+    let report = console.watch_report.get(console.context.checks.watch()).await;
     render(&WatchPage { l, report })
 }
 

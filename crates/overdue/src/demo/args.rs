@@ -15,8 +15,8 @@ pub(crate) struct Args {
     /// Shop with tables of its own; default: a shop whose orders are in Overdue's tables
     #[arg(long, value_name = "SHOP")]
     pub(super) shop: Option<KnownShop>,
-    /// Let a cron job of the shop close the orders while Overdue watches, and compare its report with the shop's tables.
-    /// The shop is `mall`
+    /// Let a cron job of the shop close the orders while Overdue watches, and compare its report with the shop's
+    /// tables. The shop is `mall`
     #[arg(long)]
     pub(super) watch: bool,
     #[command(flatten)]

@@ -44,7 +44,8 @@ pub(super) async fn examine_contents(
     let is_led = book::has_sweep_leader(client).await?;
     match sweep(&*settings.orders.book(client), is_led).await {
         Ok(finding) => findings.extend(finding),
-        // The examination of the shop reports that it cannot be reached. A watch refuses the list, which also tidies up.
+        // The examination of the shop reports that it cannot be reached. A watch refuses the list, which also tidies
+        // up.
         Err(_) if settings.orders.shop().is_some() => findings.extend(missing_sweep(is_led)),
         Err(error) => return Err(error.into()),
     }

@@ -46,7 +46,7 @@ pub(super) async fn enter(client: &Client, mode: Mode) -> Result<(), Failure> {
     while Mode::of(client).await? != mode {
         // After an outage of the database, all processes are silent although they run.
         refuse_other_mode(client, mode, SILENT_AFTER).await?;
-        if book::switch_mode(client, mode).await?
+        if book::switch_mode(client, mode, SILENT_AFTER).await?
             && let Some(period) = book::watch_period(client).await?.filter(|_| mode == Mode::Closing)
         {
             let (at_once, held) = (period.closed_at_once.unwrap_or_default(), period.held.unwrap_or_default());

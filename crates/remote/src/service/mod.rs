@@ -31,8 +31,8 @@ impl ShopService {
         Ok(Settled { now, verdicts, whole: fault.map_or(Ok(()), |fault| Err(fault.into())) })
     }
 
-    /// Returns a page of pending orders that are due before this time, and the start of the next page. `None` means that
-    /// the service offers no such pages.
+    /// Returns a page of pending orders that are due before this time, and the start of the next page. `None` means
+    /// that the service offers no such pages.
     async fn page(
         &self,
         before: OffsetDateTime,

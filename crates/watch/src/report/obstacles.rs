@@ -2,7 +2,7 @@
 
 use book::{Comparison, Flaw, KnownTrades, OrderGroup};
 
-use super::Report;
+use super::answers::Report;
 
 /// Delay of closes, in seconds, from which something is too slow.
 const SLOW_S: f64 = 10.0;

@@ -5,8 +5,8 @@ use tokio_postgres::types::ToSql;
 
 use super::NONE;
 use crate::BookError;
+use crate::mode::UNGUARDED;
 use crate::sql::{is_connection_error, query_value};
-use crate::watch::UNGUARDED;
 
 /// Trades at a gateway that customers may still pay, or whose refund is under way.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -56,7 +56,8 @@ pub(super) async fn set_default(client: &Client, name: GatewayName, keeps_trades
     Ok(())
 }
 
-/// Records the payments of pending orders at the previous default gateway, if there are none or the operator wants that.
+/// Records the payments of pending orders at the previous default gateway, if there are none or the operator wants
+/// that.
 async fn keep_default_trades(client: &Client, previous: &str, name: &str, is_wanted: bool) -> Result<(), Failure> {
     let trades = book::unrecorded_trades(client).await?;
     if trades.count > 0 && !is_wanted {

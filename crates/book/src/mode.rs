@@ -1,11 +1,13 @@
+//! Mode of a deployment, which either watches or closes, and the switch between the two.
+
 use std::time::Duration;
 
 use database::Client;
 use serde::Serialize;
 use time::OffsetDateTime;
 
+use crate::BookError;
 use crate::sql::{DatabaseClock, is_connection_error, query_rows};
-use crate::{BookError, SILENT_AFTER};
 
 /// Mode of a deployment, on which all its processes agree.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -102,14 +104,15 @@ pub async fn watch_period(client: &Client) -> Result<Option<WatchPeriod>, BookEr
     }))
 }
 
-/// Switches the deployment to this mode. Returns false, and changes nothing, while processes run in the other one.
+/// Switches the deployment to this mode. Returns false, and changes nothing, while processes run in the other one,
+/// which are those with a heartbeat within `silent_after`.
 ///
 /// # Errors
 /// [`BookError`] if the database cannot be changed, or if the clocks differ.
-pub async fn switch_mode(client: &Client, mode: Mode) -> Result<bool, BookError> {
+pub async fn switch_mode(client: &Client, mode: Mode, silent_after: Duration) -> Result<bool, BookError> {
     // By a wrong clock, living processes could count as silent, and the wrong orders would be held.
     DatabaseClock::default().query(client).await?;
-    let (watches, silent_s) = (mode == Mode::Watching, SILENT_AFTER.as_secs_f64());
+    let (watches, silent_s) = (mode == Mode::Watching, silent_after.as_secs_f64());
     let client = client.clone().answering_within(SWITCH_MAX);
     loop {
         let switched = client.within(is_connection_error, async |client| {

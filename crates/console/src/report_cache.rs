@@ -1,0 +1,29 @@
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use tokio::sync::Mutex;
+use watch::Report;
+
+/// Report, or the reason why there is none. `None` means that the deployment has never watched.
+pub(crate) type LastReport = Result<Option<Arc<Report>>, String>;
+
+/// `ReportCache` lets all tabs share a report of the watch, because each one lists the shop's pending orders and tries
+/// closes.
+#[derive(Default)]
+pub(crate) struct ReportCache(Mutex<Option<(Instant, LastReport)>>);
+
+/// Time for which a report is shown again.
+const FRESH_FOR: Duration = Duration::from_secs(10);
+
+impl ReportCache {
+    /// Returns the last report if it is fresh, and otherwise the result of `make`.
+    pub(crate) async fn get(&self, make: impl Future<Output = Result<Option<Report>, String>>) -> LastReport {
+        let mut cached = self.0.lock().await;
+        if let Some((_, report)) = cached.as_ref().filter(|(at, _)| at.elapsed() < FRESH_FOR) {
+            return report.clone();
+        }
+        let report = make.await.map(|report| report.map(Arc::new));
+        *cached = Some((Instant::now(), report.clone()));
+        report
+    }
+}
