@@ -61,9 +61,10 @@ impl OrderSearch {
 
     /// Searches until the future is dropped.
     pub async fn run(self) {
-        // The watch reads its orders again by itself.
-        let check = OptionFuture::from(self.intake.watch.is_none().then(|| self.check_pending_orders()));
-        tokio::join!(self.find_new_orders(), self.read_table(), check);
+        // The watch reads its orders again by itself. The futures are boxed, because together they overflow the stack
+        // of a build without optimisation.
+        let check = OptionFuture::from(self.intake.watch.is_none().then(|| Box::pin(self.check_pending_orders())));
+        tokio::join!(Box::pin(self.find_new_orders()), Box::pin(self.read_table()), check);
     }
 
     /// Waits until this process leads.

@@ -39,5 +39,5 @@ pub(super) async fn run(orders: OrderLocation, client: Client, metrics: WorkerMe
         Some(period) => search.watching(WatchLog::new(client.clone()), period.first_deadline()).run(),
         None => search.run(),
     });
-    tokio::join!(OptionFuture::from(search), OptionFuture::from(period.map(|period| follower.run(period))));
+    tokio::join!(OptionFuture::from(search), OptionFuture::from(period.map(|period| Box::pin(follower.run(period)))));
 }
