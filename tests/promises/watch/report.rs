@@ -46,7 +46,14 @@ async fn each_difference_to_the_shops_job_is_reported_with_its_order() {
     }
     // Minutes pass, after which orders are read again.
     world.execute("update watched_orders set next_read_at = now()").await;
-    has_recorded(&world, 4, "transaction_id is not null").await;
+    eventually("the payments are found", async || {
+        // An answer from before a payment puts the next query off by a quarter of an hour.
+        let hasten = "update watched_orders set next_query_at = now() where order_id in (
+            select order_id from watched_orders where next_query_at > now() + '5 minutes' for update skip locked)";
+        world.execute(hasten).await;
+        world.number("select count(transaction_id) from watched_orders").await == 4
+    })
+    .await;
     has_recorded(&world, 2, "status = 'pending'").await;
     eventually("the job is overdue, too", async || report(&world).await.has("never_closed", &[forgotten])).await;
 

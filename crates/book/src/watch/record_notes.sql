@@ -8,7 +8,8 @@
 -- $6: time of the answers, by the clock of the place of the orders.
 --
 -- Nobody has closed the trades of an order that the shop has closed, or that Overdue would have. Its customer may still
--- pay, so they are queried once more after a quarter of an hour.
+-- pay, so they are queried once more after a quarter of an hour. So are those of a paid order, because the answer may
+-- be older than the payment.
 with note as (
     select * from unnest($1::text[], $2::text[], $3::text[], $4::text[], $5::boolean[]) as note (id, gateway, trade_no, finding, is_seen)
 ),
@@ -21,7 +22,7 @@ locked as materialized (
 ),
 answered as (
     update watched_orders w
-    set next_query_at = case when w.status <> 'paid' and w.transaction_id is null and wait > interval '0' then clock_timestamp() + wait end,
+    set next_query_at = case when w.transaction_id is null and wait > interval '0' then clock_timestamp() + wait end,
         problem_kind = nullif(w.problem_kind, 'gateway'),
         problem = case when w.problem_kind <> 'gateway' then w.problem end
     from locked
