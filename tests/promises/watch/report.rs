@@ -19,11 +19,6 @@ async fn each_difference_to_the_shops_job_is_reported_with_its_order() {
     let (world, simulator) = (World::new().await, simulator().await);
     world.stock("tea", 100).await;
     assert!(matches!(text(&world).await, (Some(1), text) if text.contains("never watched")));
-    let mut command = impatient_command(&world, &simulator, "relay,worker,sweep");
-    command.arg("--watch");
-    let process = world.start_command(command);
-    has_listed(&world).await;
-    world.watch_began_yesterday().await;
     let mut ids = Vec::new();
     for _ in 0..6 {
         ids.push(world.order_at_gateway(&simulator, &[]).await.id.to_string());
@@ -31,6 +26,11 @@ async fn each_difference_to_the_shops_job_is_reported_with_its_order() {
     let [closed, forgotten, closed_paid, paid_late, paid_after_close, missed] =
         std::array::from_fn(|n| ids[n].as_str());
     world.execute("update orders set payment_deadline = now() + interval '1 hour'").await;
+    let mut command = impatient_command(&world, &simulator, "relay,worker,sweep");
+    command.arg("--watch");
+    let process = world.start_command(command);
+    has_listed(&world).await;
+    world.watch_began_yesterday().await;
     has_recorded(&world, 6, "status = 'pending'").await;
     assert!(simulator.ledger().pay(closed_paid) && simulator.ledger().pay(missed));
     world.execute("update orders set payment_deadline = now() - interval '5 minutes'").await;
@@ -152,6 +152,10 @@ async fn missing_messages_parked_orders_silent_gateways_and_wrong_stock_speak_ag
 async fn faults_of_orders_that_the_shop_has_ended_speak_against_it_too() {
     let (world, simulator) = (World::new().await, simulator().await);
     world.stock("tea", 20).await;
+    let (disputed, plain) =
+        (world.order_at_gateway(&simulator, &[]).await, world.order_at_gateway(&simulator, &[]).await);
+    let (disputed, plain) = (disputed.id.as_str(), plain.id.as_str());
+    world.execute("update orders set payment_deadline = now() + interval '1 hour'").await;
     let mut command = impatient_command(&world, &simulator, "relay,worker,sweep");
     command.arg("--watch");
     let process = world.start_command(command);
@@ -164,16 +168,13 @@ async fn faults_of_orders_that_the_shop_has_ended_speak_against_it_too() {
     world.execute(unarmed).await;
     has_recorded(&world, 1, "was_due and not has_timeout").await;
     // The end of an order with a trade causes a message, which is no timeout.
-    world.execute("update orders set status = 'cancelled'").await;
+    world.execute("update orders set status = 'cancelled' where id = 'unarmed'").await;
 
     let pay = async |id: &str, transaction: &str| {
         let paid = format!("status = 'paid', paid_at = now(), transaction_id = '{transaction}'");
         world.execute(&format!("update orders set {paid} where id = '{id}'")).await;
         world.execute("update inventory set reserved = reserved - 1").await;
     };
-    let (disputed, plain) =
-        (world.order_at_gateway(&simulator, &[]).await, world.order_at_gateway(&simulator, &[]).await);
-    let (disputed, plain) = (disputed.id.as_str(), plain.id.as_str());
     assert!(simulator.ledger().pay(disputed) && simulator.ledger().pay(plain));
     pay(disputed, "own-1").await;
     let transaction = simulator.ledger().trade(plain).unwrap().transaction_id.unwrap();
