@@ -213,7 +213,7 @@ async fn the_database_refuses_every_process_that_still_closes_but_not_the_shop()
         let refusal = sqlx::raw_sql(AssertSqlSafe(format!("delete from {table}"))).execute(&mut old).await.unwrap_err();
         assert_eq!(refusal.as_database_error().unwrap().code().unwrap(), "OV007", "{table}");
     }
-    // They do not start either, whoever migrates meanwhile.
+    // Older programs do not start, even after another migration.
     assert!(world.overdue(&["migrate"]).await.status.success());
     assert_eq!(world.number("select max(oldest_program) from overdue_migrations").await, 29);
 

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use gateway_sim::{Mishap, State};
-use tests::{World, eventually, impatient_command, simulator};
+use gateway_sim::{Mishap, Simulator, State};
+use tests::{Process, World, eventually, impatient_command, simulator};
 
 use super::{SWEEPING, close_by_job, has_listed, has_recorded, insert_order, report, watching};
 use crate::console::stage::Stage;
@@ -12,6 +12,15 @@ use crate::console::stage::Stage;
 async fn text(world: &World) -> (Option<i32>, String) {
     let output = world.overdue(&["watch"]).await;
     (output.status.code(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
+}
+
+/// Starts a watch that queries the simulated gateways, and waits until it has listed the pending orders.
+async fn watching_at_gateways(world: &World, simulator: &Simulator) -> Process {
+    let mut command = impatient_command(world, simulator, "relay,worker,sweep");
+    command.arg("--watch");
+    let process = world.start_command(command);
+    has_listed(world).await;
+    process
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -26,10 +35,7 @@ async fn each_difference_to_the_shops_job_is_reported_with_its_order() {
     let [closed, forgotten, closed_paid, paid_late, paid_after_close, missed] =
         std::array::from_fn(|n| ids[n].as_str());
     world.execute("update orders set payment_deadline = now() + interval '1 hour'").await;
-    let mut command = impatient_command(&world, &simulator, "relay,worker,sweep");
-    command.arg("--watch");
-    let process = world.start_command(command);
-    has_listed(&world).await;
+    let process = watching_at_gateways(&world, &simulator).await;
     world.watch_began_yesterday().await;
     has_recorded(&world, 6, "status = 'pending'").await;
     assert!(simulator.ledger().pay(closed_paid) && simulator.ledger().pay(missed));
@@ -119,10 +125,7 @@ async fn a_watch_without_findings_says_so_after_it_has_seen_a_due_order() {
 async fn missing_messages_parked_orders_silent_gateways_and_wrong_stock_speak_against_it() {
     let (world, simulator) = (World::new().await, simulator().await);
     world.stock("tea", 10).await;
-    let mut command = impatient_command(&world, &simulator, "relay,worker,sweep");
-    command.arg("--watch");
-    let process = world.start_command(command);
-    has_listed(&world).await;
+    let process = watching_at_gateways(&world, &simulator).await;
     insert_order(&world, "unarmed", "0").await;
     let short = world.order_without_trade("wechat").await.id.to_string();
     simulator.ledger().open(&short, 5, "CNY");
@@ -156,10 +159,7 @@ async fn faults_of_orders_that_the_shop_has_ended_speak_against_it_too() {
         (world.order_at_gateway(&simulator, &[]).await, world.order_at_gateway(&simulator, &[]).await);
     let (disputed, plain) = (disputed.id.as_str(), plain.id.as_str());
     world.execute("update orders set payment_deadline = now() + interval '1 hour'").await;
-    let mut command = impatient_command(&world, &simulator, "relay,worker,sweep");
-    command.arg("--watch");
-    let process = world.start_command(command);
-    has_listed(&world).await;
+    let process = watching_at_gateways(&world, &simulator).await;
     world.watch_began_yesterday().await;
     simulator.ledger().open("unarmed", 1999, "CNY");
     let unarmed = "insert into orders (id, amount_minor, currency, payment_deadline)

@@ -7,9 +7,9 @@
 -- $5: true if the gateway has the trade.
 -- $6: time of the answers, by the clock of the place of the orders.
 --
--- Nobody has closed the trades of an order that the shop has closed, or that Overdue would have. Its customer may still
--- pay, so they are queried once more after a quarter of an hour. So are those of a paid order, because the answer may
--- be older than the payment.
+-- Trades stay open when the shop closes their order, or when Overdue would have. The customer may still pay, so they are
+-- queried once more after a quarter of an hour. Trades of a paid order are, too, because the answer may be older than
+-- the payment.
 with note as (
     select * from unnest($1::text[], $2::text[], $3::text[], $4::text[], $5::boolean[]) as note (id, gateway, trade_no, finding, is_seen)
 ),

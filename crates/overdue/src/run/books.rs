@@ -60,7 +60,7 @@ fn worker_connections(context: &Context<'_>) -> usize {
         [pipelines, gateway_pipelines, timer_pipelines].map(|count| count.max(shards) + shards).iter().sum();
     // The three parts of the search for orders in tables of the shop need one each.
     let search = if matches!(context.orders, OrderLocation::ShopTables(..)) { 3 } else { 0 };
-    // So do the lists and the readings of a watch.
+    // A watch needs one connection for its lists, and one for its readings.
     let watch = if context.mode() == Mode::Watching { 2 } else { 0 };
     // Refunds, parked messages and commands need one each. The sweep queries gateways beside its rounds.
     let needs = [(Role::Worker, pipelines + 3), (Role::Sweep, 2 + search + watch)];

@@ -16,6 +16,6 @@ pub struct Obstacle {
 pub enum ObstacleKind {
     /// The order needs an operator.
     Order,
-    /// Its gateway gave no usable answer.
+    /// The order's gateway gave no usable answer.
     Gateway,
 }
