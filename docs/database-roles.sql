@@ -33,7 +33,7 @@ grant execute on function overdue_event, overdue_is_id, overdue_order_id, overdu
 grant select, update (claimed_until, refused_type, events, data), delete on outbox to overdue_relay;
 grant select, insert, update on parked to overdue_relay;
 
--- Worker and sweep: settle orders. They cannot create them, and cannot change amount or items.
+-- Worker and sweep: settle orders. They cannot create them, cannot change amount or items, and delete only old, settled ones.
 grant select, update (status, paid_at, closed_at, transaction_id) on orders to overdue_worker;
 grant select on order_items to overdue_worker;
 grant select, update (available, reserved) on inventory to overdue_worker;
@@ -50,6 +50,11 @@ grant select, insert on order_book to overdue_worker;
 grant select, insert, update, delete on parked to overdue_worker;
 -- Start and sweep: functions find their tables, and the stock of orders that the shop's SQL has changed is corrected.
 grant execute on function overdue_find_tables, overdue_first_start, overdue_settle_revived, overdue_return_freed_stock to overdue_worker;
+-- Items for events, late payments, reminders, and the deletion of old orders.
+grant execute on function overdue_items, overdue_accepts_late, overdue_lock_revivals, overdue_prune to overdue_worker;
+grant select, insert, update on order_policy to overdue_worker;
+grant select, update (next_look_at) on order_options to overdue_worker;
+grant select, insert, update, delete on reminders to overdue_worker;
 -- Timers: fires those that are due, and deletes old ones. Commands from RabbitMQ arm and cancel timers.
 grant select, update (state, fired_at, changed_at), delete on timers to overdue_worker;
 grant execute on function overdue_arm, overdue_cancel to overdue_worker;
@@ -74,6 +79,7 @@ grant overdue_worker to overdue_api;
 grant update (due_at) on timers to overdue_api;
 grant insert, update (payment_deadline) on orders to overdue_api;
 grant insert on order_items to overdue_api;
+grant select, insert, update on order_options to overdue_api;
 grant select on order_log to overdue_api;
 grant execute on function overdue_begin_payment to overdue_api;
 grant select, insert, update, delete on api_requests to overdue_api;
@@ -90,7 +96,9 @@ grant execute on function overdue_open_trades, overdue_unrecorded_trades, overdu
     overdue_disown_trades to overdue_operator;
 grant select, delete, update (old_before, old_orders) on order_book to overdue_operator;
 grant select on missing_stock, unreserved_orders to overdue_operator;
-grant execute on function overdue_close_held to overdue_operator;
+grant execute on function overdue_close_held, overdue_prune to overdue_operator;
+grant select, insert, update on order_policy to overdue_operator;
+grant select on order_options to overdue_operator;
 grant select, insert, delete on webhook_endpoints to overdue_operator;
 grant insert on outbox to overdue_operator;
 

@@ -8,7 +8,7 @@ use crate::calibration::Calibration;
 use crate::limits;
 use crate::results::{Measurement, Run};
 use crate::servers::Servers;
-use crate::stage::{Orders, Stage};
+use crate::stage::{Orders, Stage, SweepWork};
 
 /// Of all CPU time that overdue, broker and database used between them.
 pub(crate) const SHARE: &str = "overdue's share of the CPU %";
@@ -29,6 +29,7 @@ pub(crate) struct Burst {
     pub(crate) relay: bool,
     /// Whether the orders are overdue already when the worker starts.
     pub(crate) cold: bool,
+    pub(crate) sweep: SweepWork,
     pub(crate) beside: Beside,
     pub(crate) runs: usize,
 }
@@ -56,6 +57,7 @@ impl Burst {
             pipelines: limits::CONNECTIONS,
             relay: false,
             cold: false,
+            sweep: SweepWork::default(),
             beside: Beside::Settle,
             runs,
         }
@@ -85,6 +87,7 @@ impl Burst {
         if self.partitioned {
             stage.world.execute(include_str!("../../docs/partitioned-tables.sql")).await;
         }
+        stage.seed_old(self.sweep.old_orders).await?;
         Ok(stage)
     }
 
@@ -136,7 +139,8 @@ impl Burst {
 
         let only = if self.relay { "relay,worker" } else { "worker" };
         let pipelines = self.pipelines.to_string();
-        let mut watched = stage.start(&["--only", only, "--pipelines", &pipelines], self.workers, "consuming").await?;
+        let arguments = [self.sweep.arguments(only), vec!["--pipelines", &pipelines]].concat();
+        let mut watched = stage.start(&arguments, self.workers, "consuming").await?;
         stage.warm_up(&mut watched).await?;
         if stage.is_before(deadline).await.is_err() {
             stage.stop(watched).await?;
@@ -153,6 +157,9 @@ impl Burst {
         let size = "select sum(pg_total_relation_size(relid))::bigint from pg_stat_user_tables where relname similar to '(orders|order_items|order_log|idempotency_keys)%'";
         run.more.insert("database B/order", stage.world.number(size).await as f64 / f64::from(self.orders));
         run.more.insert(SHARE, cpu.overdue / cpu.total() * 100.0);
+        if self.sweep.old_orders > 0 {
+            run.more.insert("old orders deleted", stage.deleted_of(self.sweep.old_orders).await);
+        }
         if self.relay {
             stage.until("the events are sent", "select count(*) from outbox", 0).await;
             let sent = stage.after(0.0).await? - deadline;

@@ -15,7 +15,7 @@ use crate::calibration::Calibration;
 use crate::limits;
 use crate::results::{Lateness, Measurement, Run};
 use crate::servers::Servers;
-use crate::stage::{Orders, Stage};
+use crate::stage::{Orders, Stage, SweepWork};
 
 /// Between two looks at the clock of whoever makes orders.
 const TICK: Duration = Duration::from_millis(10);
@@ -38,26 +38,35 @@ pub(crate) struct Flow {
     pub(crate) seconds: u32,
     /// The deadline of each, in SQL.
     pub(crate) due: String,
+    pub(crate) sweep: SweepWork,
 }
 
 impl Flow {
     /// Each due ten seconds after its creation.
     pub(crate) fn steady(per_second: u32, seconds: u32) -> Self {
         let what = format!("steady: {per_second} orders/s for {seconds} s, due after 10 s");
-        Self { name: "steady", what, per_second, seconds, due: "clock_timestamp() + interval '10 seconds'".to_owned() }
+        let due = "clock_timestamp() + interval '10 seconds'".to_owned();
+        Self { name: "steady", what, per_second, seconds, due, sweep: SweepWork::default() }
     }
 
     /// Due whenever.
     pub(crate) fn odd(per_second: u32, seconds: u32) -> Self {
         let what = format!("odd deadlines: {per_second} orders/s for {seconds} s, due uniformly after 3 to 30 s");
         let due = "clock_timestamp() + (3 + 27 * random()) * interval '1 second'".to_owned();
-        Self { name: "odd", what, per_second, seconds, due }
+        Self { name: "odd", what, per_second, seconds, due, sweep: SweepWork::default() }
     }
 
     /// All due at one clock time, when the last of them has come.
     pub(crate) fn clock_time(per_second: u32, seconds: u32) -> Self {
         let what = format!("one clock time: {per_second} orders/s for {seconds} s, all due at its end");
-        Self { name: "clock_time", what, per_second, seconds, due: "$CLOCK_TIME".to_owned() }
+        Self {
+            name: "clock_time",
+            what,
+            per_second,
+            seconds,
+            due: "$CLOCK_TIME".to_owned(),
+            sweep: SweepWork::default(),
+        }
     }
 
     pub(crate) async fn measure(
@@ -72,8 +81,11 @@ impl Flow {
 
     async fn run(&self, servers: &Servers) -> Result<Run> {
         let stage = Stage::set(servers).await;
-        stage.seed(Orders { armed: false, ..Orders::due_at(OffsetDateTime::now_utc(), 0) }).await?;
-        let arguments = ["--only", "relay,worker", "--listen", "127.0.0.1:0"];
+        stage.seed_old(self.sweep.old_orders).await?;
+        if self.sweep.old_orders > 0 {
+            stage.settle_down().await?;
+        }
+        let arguments = [self.sweep.arguments("relay,worker"), vec!["--listen", "127.0.0.1:0"]].concat();
         let watched = stage.start_quietly(&arguments, "consuming").await?;
         let pool = limits::pool(&stage.world.database_url)?;
         let begun = Instant::now();
@@ -89,6 +101,13 @@ impl Flow {
         run.more.insert(LOOKS, each(told.sum("overdue_orders_total")));
         run.more.insert(HOPS, each(told.sum("overdue_relay_orders_total") + told.sum("overdue_sent_on_total")));
         run.more.insert(CPU, each(cpu.total()) * 1e6);
+        if self.sweep.old_orders > 0 {
+            run.more.insert(
+                "old orders deleted/s",
+                stage.deleted_of(self.sweep.old_orders).await / begun.elapsed().as_secs_f64(),
+            );
+            run.more.insert("reminders", told.sum("overdue_reminders_total"));
+        }
         pool.close().await;
         stage.close(Some(watched)).await?;
         Ok(run)

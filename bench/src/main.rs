@@ -17,6 +17,7 @@ mod idle;
 mod limits;
 mod one_order_per_message;
 mod plots;
+mod pruning;
 mod reads;
 mod results;
 mod servers;
@@ -103,6 +104,8 @@ enum Part {
     Paid,
     /// Hash-partitioned tables (more)
     Partitioned,
+    /// While old orders are deleted, or reminders sent (more)
+    Pruning,
     /// With many more pending (more)
     Backlog,
     /// With a gateway to be asked (more)
@@ -129,9 +132,9 @@ impl Part {
     /// Whether it runs without being named.
     fn is_usual(self) -> bool {
         use Part::{Alternatives, Anatomy, Backlog, Gateway, Hops, Hot, Paid, Partitioned, Reads, Relay, Scale};
-        use Part::{ShopBurst, ShopCustomers, ShopOdd};
+        use Part::{Pruning, ShopBurst, ShopCustomers, ShopOdd};
         let on_demand = matches!(self, Relay | Hot | Paid | Partitioned | Backlog | Gateway | Scale | Anatomy);
-        !on_demand && !matches!(self, Hops | Alternatives | Reads | ShopBurst | ShopOdd | ShopCustomers)
+        !on_demand && !matches!(self, Pruning | Hops | Alternatives | Reads | ShopBurst | ShopOdd | ShopCustomers)
     }
 }
 
@@ -296,6 +299,7 @@ async fn measure(part: Part, sizes: &Sizes, servers: &Servers, calibration: &Cal
             let partitioned = named("partitioned", "the same, tables in 8 hash partitions");
             Burst { partitioned: true, ..partitioned }.measure(servers, calibration).await?
         }
+        Part::Pruning => return pruning::measure(servers, calibration, &burst, sizes.steady_s).await,
         Part::Single => {
             let mut measured = Vec::new();
             for &shards in sizes.single_shards {

@@ -123,7 +123,7 @@ impl Stage {
                         timestamptz '{deadline}' + g * {apart} * interval '1 second' as due
                  from generate_series(1, {count}) g;
              insert into orders (id, status, amount_minor, currency, payment_deadline, paid_at)
-                 select id, case when is_paid then 'paid' else 'pending' end, 1999, 'CNY', due, case when is_paid then clock_timestamp() end
+                 select id, case when is_paid then 'paid' else 'pending' end, 1999, 'CNY', due, case when is_paid then least(due, clock_timestamp()) end
                  from seeded;
              insert into order_items select id, {first}, 1 + g % 3 from seeded;
              insert into order_items select id, 'sku-' || ((g::bigint * 104729 + 1) % {skus}), 2 from seeded on conflict do nothing;
@@ -139,6 +139,17 @@ impl Stage {
         sqlx::raw_sql(AssertSqlSafe(statements)).execute(&mut *transaction).await.context("seeding")?;
         transaction.commit().await?;
         Ok(())
+    }
+
+    /// Adds orders that were paid 100 days ago.
+    pub(crate) async fn seed_old(&self, count: u32) -> Result<()> {
+        let deadline = self.after(-100.0 * 86_400.0).await?;
+        self.seed(Orders { prefix: "a", paid_percent: 100, armed: false, ..Orders::due_at(deadline, count) }).await
+    }
+
+    /// Returns how many of so many old orders are deleted.
+    pub(crate) async fn deleted_of(&self, count: u32) -> f64 {
+        f64::from(count) - self.world.number("select count(*) from orders where id like 'a%'").await as f64
     }
 
     /// What a database does now and then, so that it does not do it in the middle of a run.
@@ -308,4 +319,21 @@ fn last_told(log: &str) -> Option<(u64, OffsetDateTime)> {
     let line = log.lines().rev().find(|line| line.contains("worker settled "))?;
     let settled = line.split("worker settled ").nth(1)?.split(' ').next()?.parse().ok()?;
     Some((settled, OffsetDateTime::parse(line.split_whitespace().next()?, &Rfc3339).ok()?))
+}
+
+/// Work that a sweep does while orders close.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct SweepWork {
+    /// Number of orders that were paid long ago.
+    pub(crate) old_orders: u32,
+    /// Settings of the process; without any, no sweep runs.
+    pub(crate) settings: &'static [&'static str],
+}
+
+impl SweepWork {
+    /// Returns the arguments of a process with these other roles.
+    pub(crate) fn arguments<'a>(&self, only: &'a str) -> Vec<&'a str> {
+        let sweep: &[&str] = if self.settings.is_empty() { &[] } else { &["--only", "sweep"] };
+        [&["--only", only], sweep, self.settings].concat()
+    }
 }

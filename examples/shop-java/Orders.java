@@ -26,6 +26,9 @@ import java.util.concurrent.BlockingQueue;
 
 /** Stores the orders and the stock of the shop in MariaDB. */
 final class Orders {
+    /** Prefix of the keys of late payments. Overdue refunds them, so they must never revive their order. */
+    private static final String LATE = "late:";
+
     static final String PROBE_SKU = "overdue-probe";
     private static final DateTimeFormatter RFC3339 = DateTimeFormatter.ofPattern("uuuu-MM-dd'T'HH:mm:ss.SSSSSS'Z'");
 
@@ -160,6 +163,7 @@ final class Orders {
         for (JsonElement item : wanted) {
             ids.add(item.getAsJsonObject().get("id").getAsString());
             keys.add(item.getAsJsonObject().get("key").getAsString());
+            keys.add(LATE + item.getAsJsonObject().get("key").getAsString());
         }
         return transaction(connection -> {
             // All transactions lock orders by ascending ID, which prevents deadlocks. Read the keys only after the lock.
@@ -177,7 +181,12 @@ final class Orders {
                 JsonObject item = element.getAsJsonObject();
                 String key = item.get("key").getAsString();
                 Row row = rows.get(item.get("id").getAsString());
-                String outcome = row == null ? "unknown" : known.contains(key) ? "done" : decide(item, row, stock, changed);
+                boolean revives = row != null && item.has("revive") && row.status.equals("closed") && isAvailable(connection, rows, row, stock);
+                String outcome = row == null ? "unknown" : known.contains(key) ? "done" : known.contains(LATE + key) ? "late"
+                        : decide(item, row, revives, stock, changed);
+                if (outcome.equals("late") && !fault.equals("forgets-late") && known.add(LATE + key)) {
+                    newKeys.put(LATE + key, row.id);
+                }
                 boolean keeps = outcome.equals("done") || (row != null && fault.equals("keeps-every-key"));
                 if (keeps && known.add(key) && !fault.equals("restores-twice")) {
                     newKeys.put(key, row.id);
@@ -197,7 +206,20 @@ final class Orders {
         });
     }
 
-    private String decide(JsonObject item, Row row, Map<String, long[]> stock, Set<Row> changed) {
+    /** Returns true if the stock suffices for an order. Locks the stock of the whole request, by ascending SKU. */
+    private static boolean isAvailable(Connection connection, Map<String, Row> rows, Row row, Map<String, long[]> stock) throws SQLException {
+        long available = stock.getOrDefault(row.sku, new long[2])[0];
+        try (PreparedStatement select = connection.prepareStatement("select available from inventory where sku = ? for update")) {
+            for (String sku : rows.values().stream().map(other -> other.sku).distinct().sorted().toList()) {
+                select.setString(1, sku);
+                ResultSet found = select.executeQuery();
+                available += found.next() && sku.equals(row.sku) ? found.getLong(1) : 0;
+            }
+        }
+        return available >= row.quantity;
+    }
+
+    private String decide(JsonObject item, Row row, boolean revives, Map<String, long[]> stock, Set<Row> changed) {
         boolean closed = row.status.equals("closed") || row.status.equals("cancelled");
         if (item.get("do").getAsString().equals("close")) {
             JsonObject guard = item.getAsJsonObject("if");
@@ -221,12 +243,12 @@ final class Orders {
             if (row.status.equals("paid")) {
                 return fault.equals("takes-two-payments") ? "done" : "twice";
             }
-            if (closed && !fault.equals("pays-closed")) {
+            if (closed && !revives && !fault.equals("pays-closed")) {
                 return "late";
             }
             row.status = "paid";
             row.transactionId = transaction;
-            add(stock, row, 0, -row.quantity);
+            add(stock, row, revives ? -row.quantity : 0, revives ? 0 : -row.quantity);
         }
         row.revision += fault.equals("keeps-revision") ? 0 : 1;
         changed.add(row);
@@ -369,7 +391,7 @@ final class Orders {
                         + " where o.sku = i.sku and o.status in ('pending', 'paid'))) + abs(i.reserved - (select coalesce(sum(quantity), 0)"
                         + " from orders o where o.sku = i.sku and o.status = 'pending')) from inventory i where i.sku = 'tea'"},
                 {"keys_off", "select count(*) from orders o left join (select order_id, count(*) as closes from overdue_keys"
-                        + " group by order_id) k on k.order_id = o.id where o.status = 'closed' and o.sku = 'tea'"
+                        + " where id not like 'late:%' group by order_id) k on k.order_id = o.id where o.status = 'closed' and o.sku = 'tea'"
                         + " and coalesce(k.closes, 0) <> 1"},
             }) {
                 try (Statement statement = connection.createStatement()) {

@@ -132,6 +132,7 @@ public final class Shop {
                 JsonArray features = new JsonArray();
                 features.add("overdue");
                 features.add("note");
+                features.add("revive");
                 if (probes) {
                     features.add("probe");
                     features.add("probe-payment");

@@ -122,6 +122,7 @@ async fn the_shop_is_proved_and_each_fault_is_found() {
         ("restores-twice", "close_again"),
         ("closes-paid", "pay_then_close"),
         ("pays-closed", "close_then_pay"),
+        ("forgets-late", "late_stays_late"),
         ("takes-two-payments", "pay_twice"),
         ("keeps-revision", "revision"),
         ("keeps-every-key", "old_deadline"),

@@ -71,7 +71,7 @@ async fn kinds_are_the_same_in_code_and_table() {
     world.close().await;
 }
 
-/// At most thirty, so that an operator can read them all; settings of one gateway or of the shop's service, and forms that read from a file are not counted.
+/// At most 35, so that an operator can read them all; settings of one gateway or of the shop's service, and forms that read from a file are not counted.
 #[tokio::test]
 async fn every_setting_is_in_the_manual_with_its_default() {
     let world = World::bare(&[]).await;
@@ -88,7 +88,7 @@ async fn every_setting_is_in_the_manual_with_its_default() {
     let of_a_gateway =
         |name: &str| ["WECHAT_", "ALIPAY_", "HTTP_GATEWAY_", "_SHOP_"].iter().any(|gateway| name.contains(gateway));
     let counted = known.iter().filter(|name| !read_from_file(name) && !of_a_gateway(name)).count();
-    assert!(counted <= 31, "{counted} settings");
+    assert!(counted <= 35, "{counted} settings");
     // Defaults stand in the page as `--help` prints them.
     let defaults = Regex::new(r"\[env: (OVERDUE_[A-Z0-9_]+)(?:=[^\]]*)?\]\s+\[default: ([^\]]+)\]").unwrap();
     for found in defaults.captures_iter(&help) {

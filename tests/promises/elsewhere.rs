@@ -11,7 +11,8 @@ use remote::{RemoteBook, ShopServiceSettings};
 use secrecy::SecretString;
 use serde_json::{Value, json};
 use signed::{Environment, RandomNonce, SystemClock};
-use tests::{Fault, Foreign, Roles, SHOP_KEY, ShopService, World, eventually, read};
+use tests::{Fault, Foreign, Receiver, Roles, SHOP_KEY, ShopService, World, eventually, read};
+use tokio::process::Command;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use worker::{Gateways, PipelineSettings, SharedBook, SharedTimers, Sweep, SweepSettings, UnknownOrders};
@@ -35,6 +36,13 @@ fn settings() -> ShopServiceSettings {
         call_timeout: Duration::from_secs(5),
         calls_in_flight_max: 8,
     }
+}
+
+/// Returns the command with the settings of a shop's service that listens there.
+pub(crate) fn with_service(mut command: Command, server: &Receiver) -> Command {
+    command.env("OVERDUE_SHOP_URL", server.url_of("/shop")).env("OVERDUE_SHOP_KEY_ID", SHOP_KEY.0);
+    command.env("OVERDUE_SHOP_SECRET", SHOP_KEY.1);
+    command
 }
 
 /// A book over this shop, as another process has it that knows nothing yet.

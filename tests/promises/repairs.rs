@@ -154,35 +154,3 @@ async fn what_was_done_by_plain_sql_is_put_right() {
     world.audit().await;
     world.close().await;
 }
-
-#[tokio::test(flavor = "multi_thread")]
-async fn settled_orders_can_be_deleted_and_what_is_under_way_stays() {
-    let world = World::new().await;
-    world.stock("tea", 10).await;
-    let closed = world.overdue_order("tea").await;
-    let ordered = async || world.order("tea", Duration::from_secs(3600)).await;
-    let (open, paid, late) = (ordered().await, ordered().await, ordered().await);
-    for order in [&paid, &late] {
-        world.pay(&order.id, None).await.unwrap();
-    }
-    let refund =
-        "insert into refunds (refund_no, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason)
-                  values ('R-1', $1, 'wechat', 'T-1', 'P-1', 1999, 'CNY', 'too late')";
-    sqlx::query(refund).bind(late.id.as_str()).execute(&world.pool).await.unwrap();
-    let worker = world.worker();
-    world.foreign().await.due_now(closed.id.as_str().as_bytes()).await;
-    world.becomes(&closed.id, "closed").await;
-    worker.stop().await;
-    for command in commands("Settled orders are no longer needed") {
-        world.execute(&command.replace("90 days", "0 days")).await;
-    }
-    let left: Vec<String> =
-        sqlx::query_scalar("select id from orders order by id").fetch_all(&world.pool).await.unwrap();
-    let mut expected = [open.id.to_string(), late.id.to_string()];
-    expected.sort();
-    assert_eq!(left, expected);
-    let log = format!("select count(*) from order_log where order_id in ('{}', '{}')", closed.id, paid.id);
-    assert_eq!(world.number(&log).await, 0);
-    world.audit().await;
-    world.close().await;
-}

@@ -219,15 +219,17 @@ pub(crate) const NOTHING_FOR_PUBLIC: &str = "revoke execute on all functions in 
     do $$ begin execute format('revoke all on database %I from public', current_database()); end $$";
 
 /// Functions that only functions with the rights of their owner call.
-const INNER_FUNCTIONS: [&str; 12] = [
+const INNER_FUNCTIONS: [&str; 14] = [
     "overdue_add_guard",
     "overdue_begin_watch",
     "overdue_caller",
+    "overdue_delete_orders",
     "overdue_end_watch",
     "overdue_has_moved_stock",
     "overdue_knows",
     "overdue_move_trades",
     "overdue_needed",
+    "overdue_prunable",
     "overdue_refuse_while_watching",
     "overdue_replace_account",
     "overdue_restores",

@@ -1,8 +1,9 @@
 //! Thousands of orders, each with a schedule of its own that is drawn at random: how many attempts to pay it there are and at
 //! which gateway, when the customer pays which of them or scans no code, which calls go wrong and how, which notifications come
 //! and how often, whether a part of the money is returned by hand, whether the order is cancelled, deleted, extended while a
-//! gateway is queried, cheaper by a coupon or paid in cash, which messages come twice; while processes die. In the end the
-//! gateways' ledgers and the shop's books must agree, payment by payment and to the cent.
+//! gateway is queried, cheaper by a coupon or paid in cash, whether the customer pays only after the close and its stock is
+//! still there, which messages come twice; while processes die. In the end the gateways' ledgers and the shop's books must agree,
+//! payment by payment and to the cent, and so must the stock.
 //!
 //! The seed is printed. `OVERDUE_TEST_SEED=<seed>` draws the same schedules again. `OVERDUE_TEST_SCHEDULES` says how many.
 

@@ -199,6 +199,9 @@ async fn an_upgrade_finds_its_way_where_orders_is_a_view() {
         include_str!("../../migrations/0027_shop_search.sql"),
         include_str!("../../migrations/0028_error_texts.sql"),
         include_str!("../../migrations/0029_watch.sql"),
+        include_str!("../../migrations/0030_late_payments.sql"),
+        include_str!("../../migrations/0031_reminders.sql"),
+        include_str!("../../migrations/0032_pruning.sql"),
     ] {
         world.execute(migration).await;
     }

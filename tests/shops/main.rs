@@ -14,6 +14,7 @@ mod faults;
 mod locks;
 mod payments;
 mod read_ahead;
+mod reminders;
 mod scans;
 mod search;
 mod shop;

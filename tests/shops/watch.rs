@@ -11,7 +11,7 @@ async fn report(shop: &Shop, world: &World, url: &str) -> WatchReport {
 }
 
 /// Adds an order that was created so many minutes ago. Customers have 120.
-async fn add_order(shop: &Shop, id: u32, minutes_ago: f64) {
+pub(crate) async fn add_order(shop: &Shop, id: u32, minutes_ago: f64) {
     let seconds = minutes_ago * 60.0;
     shop.execute(&format!(
         "insert into oms_order (id, member_id, create_time, pay_amount, status)

@@ -88,6 +88,8 @@ type Work = Box<dyn FnOnce(&mut BTreeMap<String, ShopOrder>) + Send>;
 struct State {
     orders: BTreeMap<String, ShopOrder>,
     keys: HashSet<String>,
+    /// Keys of the payments that were late.
+    late: HashSet<String>,
     stock: i64,
     reserved: i64,
     faults: HashMap<&'static str, (Fault, usize)>,
@@ -347,7 +349,7 @@ impl State {
         let now = text(self.now());
         match path {
             "/describe" => {
-                let features = if self.without_sweep { vec!["note"] } else { vec!["overdue", "note"] };
+                let features = if self.without_sweep { vec!["note"] } else { vec!["overdue", "note", "revive"] };
                 json!({ "contracts": ["orders/1"], "items_max": self.items_max.unwrap_or(512), "features": features, "clock": now, "future": true })
             }
             "/orders/load" => {
@@ -425,7 +427,15 @@ impl State {
                     self.reserved -= 1;
                 }
                 "paid" => return outcome("twice"),
-                _ => return outcome("late"),
+                "closed" if item["revive"] == true && self.stock > 0 && !self.late.contains(&key) => {
+                    order.status = "paid".to_owned();
+                    order.transaction_id = transaction;
+                    self.stock -= 1;
+                }
+                _ => {
+                    self.late.insert(key);
+                    return outcome("late");
+                }
             }
         }
         order.revision += 1;

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use order::{Deadline, OrderId};
-use serde::{Deserialize, Serialize};
+use order::{Deadline, LatePayments, OrderId, ReminderTimes};
+use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::value::RawValue;
 use time::OffsetDateTime;
 
@@ -29,6 +29,29 @@ pub(crate) struct CreateOrder {
     /// Time until the payment deadline, in seconds: at most ten years, and 30 minutes by default.
     #[cfg_attr(test, schema(minimum = 1, maximum = 315619200))]
     pub(crate) payment_timeout_s: Option<u64>,
+    /// Seconds before the deadline at which the order gets the event `order.expiring`: a number, or a list of up to eight.
+    /// With null, it gets none. Default: `OVERDUE_REMIND_BEFORE`.
+    #[serde(default, deserialize_with = "present")]
+    pub(crate) remind_before_s: Option<RemindBefore>,
+    /// Treatment of a payment that arrives after the order has closed. Default: `OVERDUE_LATE_PAYMENTS`.
+    #[cfg_attr(test, schema(pattern = "^(refund|accept)$"))]
+    pub(crate) late_payments: Option<String>,
+}
+
+/// Seconds from a reminder to the deadline, or from several.
+#[derive(Debug, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(untagged, expecting = "remind_before_s must be null, a number of seconds, or a list of such numbers")]
+pub(crate) enum RemindBefore {
+    /// One reminder.
+    Once(u64),
+    /// Several reminders, or none.
+    Several(Vec<u64>),
+}
+
+/// Reads a null as an empty list, so that it differs from a missing field.
+fn present<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<RemindBefore>, D::Error> {
+    Ok(Some(Option::deserialize(deserializer)?.unwrap_or(RemindBefore::Several(Vec::new()))))
 }
 
 /// Payment of an order.
@@ -252,6 +275,19 @@ pub struct TimerList {
 const PAYMENT_TIMEOUT: Duration = Duration::from_mins(30);
 
 impl CreateOrder {
+    /// Returns the order's own settings. The error describes an invalid one.
+    pub(crate) fn options(&self) -> Result<shop::OrderOptions, String> {
+        let times = self.remind_before_s.as_ref().map(|times| match times {
+            RemindBefore::Once(seconds) => ReminderTimes::new([Duration::from_secs(*seconds)]),
+            RemindBefore::Several(seconds) => ReminderTimes::new(seconds.iter().copied().map(Duration::from_secs)),
+        });
+        let treatment = self.late_payments.as_deref().map(str::parse::<LatePayments>);
+        Ok(shop::OrderOptions {
+            remind_before: times.transpose().map_err(|error| format!("remind_before_s: {error}"))?,
+            late_payments: treatment.transpose().map_err(|error| error.to_string())?,
+        })
+    }
+
     /// Converts the request for the order service.
     pub(crate) fn into_new(self, id: OrderId) -> shop::NewOrder {
         let item = |Item { sku, quantity }| shop::Item { sku, quantity };

@@ -43,11 +43,16 @@ pub(crate) async fn create(
                 Problem::new(ProblemKind::InvalidOrder, format!("order {id} cannot be paid at {gateway}: {why}"))
             })?;
         }
-        let new = Arc::new(wanted.into_new(id.clone()));
+        let options = wanted.options().map_err(|why| Problem::new(ProblemKind::InvalidOrder, why))?;
+        let new = Arc::new((wanted.into_new(id.clone()), options));
         let make = change_fn(move |connection| {
             let new = Arc::clone(&new);
             Box::pin(async move {
-                shop::create_in(connection, &new).await?;
+                let (new, options) = &*new;
+                shop::create_in(connection, new).await?;
+                if *options != shop::OrderOptions::default() {
+                    shop::set_options(connection, &new.id, options).await?;
+                }
                 Ok(())
             })
         });

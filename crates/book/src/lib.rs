@@ -8,6 +8,7 @@
 //! | --- | --- |
 //! | `orders` | the interface, its implementation in PostgreSQL, and rows about remote orders |
 //! | `timers` | deadlines without an order |
+//! | `reminders` | reminders before the deadline |
 //! | `money` | gateways, trades and refunds |
 //! | `parked` | messages that wait for a person |
 //! | `mode` | whether the deployment watches or closes |
@@ -24,6 +25,7 @@ mod monitoring;
 mod orders;
 mod parked;
 mod registered_services;
+mod reminders;
 mod sql;
 mod stopped_endpoints;
 mod table_places;
@@ -38,6 +40,7 @@ pub use monitoring::*;
 pub use orders::*;
 pub use parked::*;
 pub use registered_services::{ServiceKind, claim_registrations, register_services};
+pub use reminders::{DueReminder, ReminderAction, ReminderSearch, Reminders};
 pub use sql::BookError;
 pub use stopped_endpoints::{StoppedEndpoint, StoppedEndpoints};
 pub use table_places::{TablePlace, foreign_owner, table_places};

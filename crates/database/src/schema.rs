@@ -9,7 +9,7 @@ use crate::schema_error::SchemaError;
 use crate::tables::{SHOP_TABLES, TABLES};
 
 /// Files of `migrations/`. The macro of sqlx for them would cost half a minute of compile time.
-const FILES: [(&str, &str); 29] = [
+const FILES: [(&str, &str); 32] = [
     ("0001_orders", include_str!("../../../migrations/0001_orders.sql")),
     ("0002_payments", include_str!("../../../migrations/0002_payments.sql")),
     ("0003_events", include_str!("../../../migrations/0003_events.sql")),
@@ -39,6 +39,9 @@ const FILES: [(&str, &str); 29] = [
     ("0027_shop_search", include_str!("../../../migrations/0027_shop_search.sql")),
     ("0028_error_texts", include_str!("../../../migrations/0028_error_texts.sql")),
     ("0029_watch", include_str!("../../../migrations/0029_watch.sql")),
+    ("0030_late_payments", include_str!("../../../migrations/0030_late_payments.sql")),
+    ("0031_reminders", include_str!("../../../migrations/0031_reminders.sql")),
+    ("0032_pruning", include_str!("../../../migrations/0032_pruning.sql")),
 ];
 
 /// Table that records the applied migrations. It is Overdue's own, because a shop may also use sqlx in the same

@@ -1,5 +1,5 @@
 /// Overdue's tables. Those of [`SHOP_TABLES`] may be views over a shop's own.
-pub(crate) const TABLES: [&str; 29] = [
+pub(crate) const TABLES: [&str; 32] = [
     "api_requests",
     "checks",
     "freed_stock",
@@ -11,6 +11,8 @@ pub(crate) const TABLES: [&str; 29] = [
     "order_book",
     "order_items",
     "order_log",
+    "order_options",
+    "order_policy",
     "order_trail",
     "orders",
     "outbox",
@@ -22,6 +24,7 @@ pub(crate) const TABLES: [&str; 29] = [
     "processes",
     "refunds",
     "registered_services",
+    "reminders",
     "shop_closes",
     "timers",
     "unreserved_orders",

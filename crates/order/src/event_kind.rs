@@ -19,6 +19,8 @@ pub enum EventKind {
     PaymentUnrecorded,
     /// Deliveries to a webhook endpoint were stopped, by the endpoint itself or by an operator.
     EndpointStopped,
+    /// The deadline of an order is near, and the customer has not paid.
+    OrderExpiring,
 }
 
 /// Error for an event type that this version does not support.
@@ -28,13 +30,14 @@ pub struct UnknownEvent(pub String);
 
 impl EventKind {
     /// All event types.
-    pub const ALL: [Self; 6] = [
+    pub const ALL: [Self; 7] = [
         Self::OrderClosed,
         Self::OrderPaid,
         Self::PaymentLate,
         Self::PaymentRefunded,
         Self::PaymentUnrecorded,
         Self::EndpointStopped,
+        Self::OrderExpiring,
     ];
 
     /// Returns the name of the event type, such as `order.closed`.
@@ -42,6 +45,7 @@ impl EventKind {
     pub fn as_str(self) -> &'static str {
         match self {
             Self::OrderClosed => "order.closed",
+            Self::OrderExpiring => "order.expiring",
             Self::OrderPaid => "order.paid",
             Self::PaymentLate => "payment.late",
             Self::PaymentRefunded => "payment.refunded",

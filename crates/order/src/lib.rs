@@ -15,10 +15,12 @@ mod event_kind;
 mod id;
 mod lane;
 mod lanes;
+mod late_payments;
 mod operator;
 mod park_reason;
 mod payment;
 mod release_stock;
+mod reminder_times;
 mod retry_reason;
 mod shard;
 mod status;
@@ -37,6 +39,7 @@ pub use event_kind::{EventKind, UnknownEvent};
 pub use id::{BadOrderId, OrderId};
 pub use lane::{BadLane, Lane};
 pub use lanes::{Hop, Lanes};
+pub use late_payments::{BadLatePayments, LatePayments};
 pub use operator::Operator;
 pub use park_reason::{ParkReason, UnknownReason};
 pub use payment::{
@@ -44,6 +47,7 @@ pub use payment::{
     TradeState, is_currency, is_transaction_id,
 };
 pub use release_stock::RELEASE_STOCK;
+pub use reminder_times::{BadReminderTimes, ReminderTimes};
 pub use retry_reason::RetryReason;
 pub use shard::{BadShards, Shard, Shards};
 pub use status::{BadStatus, OrderStatus};

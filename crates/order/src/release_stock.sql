@@ -1,14 +1,15 @@
 -- Sum of the order lines per SKU, so that each SKU is updated once, even if an order names it twice. The sum keeps the
 -- type of the quantities, so fractions are not rounded. Lines with a quantity of 0 or less, and orders without reserved
--- stock, change nothing.
+-- stock, change nothing. The status `revived` stands for a closed order that is paid now, from the available stock.
 lines as materialized (
-    select settled.id, settled.status, i.sku_id, i.quantity
+    select settled.id, settled.status::text as status, i.sku_id, i.quantity
     from settled
     join order_items i on i.order_id = settled.id
     where not exists (select from unreserved_orders u where u.order_id = settled.id collate "C" offset 0)
 ),
 reserved as materialized (
-    select sku_id, sum(quantity) as quantity, coalesce(sum(quantity) filter (where status <> 'paid'), 0) as returned
+    select sku_id, coalesce(sum(quantity) filter (where status <> 'revived'), 0) as quantity,
+           coalesce(sum(case status when 'revived' then -quantity else quantity end) filter (where status <> 'paid'), 0) as returned
     from lines
     where quantity > 0
     group by sku_id

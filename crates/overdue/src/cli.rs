@@ -2,8 +2,8 @@ use clap::builder::styling::{AnsiColor, Styles};
 use clap::{CommandFactory, Parser, Subcommand};
 
 use crate::commands::{
-    audit, book, console_password, gateway, healthcheck, manual, migrate, openapi, order, parked, publish, refunds,
-    shop, stock, timer, topology, vectors, watch, webhook,
+    audit, book, console_password, gateway, healthcheck, late_payments, manual, migrate, openapi, order, parked, prune,
+    publish, refunds, shop, stock, timer, topology, vectors, watch, webhook,
 };
 use crate::failure::{EXIT_CODES, Failure};
 use crate::settings::{AuthoritySettings, LogSettings};
@@ -58,6 +58,10 @@ pub(crate) enum Command {
     /// List refunds, and retry or resolve those that need an operator
     #[command(subcommand)]
     Refunds(refunds::Args),
+    /// Print the rule for payments that arrive after the close, or change it for all running processes
+    LatePayments(late_payments::Args),
+    /// Delete orders that were settled longer ago than OVERDUE_KEEP_ORDERS, or count them with --dry-run
+    Prune(prune::Args),
     /// List, change or verify the payment gateways that all processes share
     #[command(subcommand)]
     Gateway(gateway::Args),
@@ -118,6 +122,8 @@ impl Command {
             Self::Publish(args) => publish::run(args).await,
             Self::Parked(args) => parked::run(args).await,
             Self::Refunds(args) => refunds::run(args).await,
+            Self::LatePayments(args) => late_payments::run(&args).await,
+            Self::Prune(args) => prune::run(&args).await,
             Self::Gateway(args) => gateway::run(args).await,
             Self::Shop(args) => shop::run(*args).await,
             Self::Book(args) => book::run(*args).await,

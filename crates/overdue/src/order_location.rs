@@ -5,6 +5,7 @@ use std::sync::Arc;
 use book::{OrderBook, PostgresBook, RemoteOrderTable, ServiceKind};
 use database::{Client, Purpose};
 use mysql::ShopDatabase;
+use order::LatePayments;
 use remote::{RemoteBook, Shop, ShopService, ShopServiceSettings, ShopTables};
 use signed::Environment;
 use watch::OrderReader;
@@ -137,6 +138,18 @@ fn shop_service(
     let settings = settings.clone();
     let reread = move || read(&settings).ok()?.map(|service| (service.secret, service.old_secret));
     Ok(Some(Arc::new(service.rereading(reread))))
+}
+
+/// Fails if late payments cannot be treated like this where the orders are.
+pub(crate) fn check_late_payments(location: &book::OrderLocation, treatment: LatePayments) -> Result<(), Failure> {
+    match (location, treatment) {
+        (book::OrderLocation::ShopTables(_), LatePayments::Accept) => Err(Failure::settings(
+            "late payments cannot be accepted for orders in MySQL, because a shop file does not describe how to undo a \
+             close: unset OVERDUE_LATE_PAYMENTS, and see docs/mysql.md#payments"
+                .to_owned(),
+        )),
+        _ => Ok(()),
+    }
 }
 
 /// Returns true if processes have registered that the shop has the orders.

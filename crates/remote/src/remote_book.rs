@@ -268,8 +268,13 @@ impl RemoteBook {
         }
     }
 
-    async fn report_payments(&self, payments: &[Payment], by: &Actor) -> Result<Settled, BookError> {
-        let settled = self.shop.pay(payments, by).await;
+    async fn report_payments(
+        &self,
+        payments: &[Payment],
+        revivable: &HashSet<OrderId>,
+        by: &Actor,
+    ) -> Result<Settled, BookError> {
+        let settled = self.shop.pay_or_revive(payments, revivable, by).await;
         self.note_unclear(&payments.iter().map(|payment| payment.id.clone()).collect::<Vec<_>>(), &settled);
         settled
     }
@@ -357,7 +362,8 @@ impl OrderBook for RemoteBook {
             replies.extend(self.waiting_for_refund(&kept_here).await?);
         }
         if !to_tell.is_empty() {
-            let Settled { now, verdicts, whole } = self.report_payments(&to_tell, by).await?;
+            let revivable = self.table.accepting_late(&to_tell).await?;
+            let Settled { now, verdicts, whole } = self.report_payments(&to_tell, &revivable, by).await?;
             time = ServerTime::from(now);
             let mut found = Vec::new();
             for payment in &to_tell {
@@ -398,7 +404,8 @@ impl OrderBook for RemoteBook {
             return Ok(false);
         }
         let by = Actor::on_timeout("worker");
-        let Settled { verdicts, .. } = self.report_payments(std::slice::from_ref(payment), &by).await?;
+        let Settled { verdicts, .. } =
+            self.report_payments(std::slice::from_ref(payment), &HashSet::new(), &by).await?;
         if !matches!(verdicts.get(&payment.id), Some(Ok(Outcome::Done(_)))) {
             return Ok(false);
         }

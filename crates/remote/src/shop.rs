@@ -1,7 +1,7 @@
 //! Interface of a shop that has the orders, and the results of its calls. An order that is missing from a result, or
 //! described in an invalid way, counts neither as closed nor as unpaid, but is queried again.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -31,6 +31,21 @@ pub trait Shop: Send + Sync + 'static {
     /// # Errors
     /// [`BookError`] if the result is unknown.
     async fn pay(&self, payments: &[Payment], by: &Actor) -> Result<Settled, BookError>;
+
+    /// As [`Shop::pay`], but the orders in `revivable` also become paid if Overdue has closed them and their stock is
+    /// available. A shop that cannot revive orders finds such payments late.
+    ///
+    /// # Errors
+    /// [`BookError`] if the result is unknown.
+    async fn pay_or_revive(
+        &self,
+        payments: &[Payment],
+        revivable: &HashSet<OrderId>,
+        by: &Actor,
+    ) -> Result<Settled, BookError> {
+        let _ = revivable;
+        self.pay(payments, by).await
+    }
 
     /// Returns true if the shop remembers the idempotency keys of closes. It then returns the result of the first close
     /// again. Otherwise Overdue remembers which closes it has begun.

@@ -6,6 +6,7 @@ use sqlx::{Connection, PgConnection};
 use time::OffsetDateTime;
 
 use crate::error::deadline_error;
+use crate::options::{OrderOptions, set_options};
 use crate::stock::{quantities, reserve};
 use crate::trade::expect_payment;
 use crate::{Item, OrderError};
@@ -47,8 +48,23 @@ pub(crate) const PAYMENT_TIMEOUT_MAX: Duration = Duration::from_hours(24 * 3653)
 /// # Errors
 /// [`OrderError`] if the order was not created. Nothing was changed then.
 pub async fn create(connection: &mut PgConnection, new: &NewOrder) -> Result<Order, OrderError> {
+    create_with(connection, new, &OrderOptions::default()).await
+}
+
+/// As [`create`], for an order with settings of its own.
+///
+/// # Errors
+/// The errors of [`create`].
+pub async fn create_with(
+    connection: &mut PgConnection,
+    new: &NewOrder,
+    options: &OrderOptions,
+) -> Result<Order, OrderError> {
     let mut transaction = connection.begin().await?;
     let order = create_in(&mut transaction, new).await?;
+    if *options != OrderOptions::default() {
+        set_options(&mut transaction, &new.id, options).await?;
+    }
     transaction.commit().await?;
     Ok(order)
 }

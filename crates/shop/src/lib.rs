@@ -10,6 +10,7 @@ mod create;
 mod deadline;
 mod error;
 mod log;
+mod options;
 mod pay;
 mod payment_decision;
 mod reopen;
@@ -22,10 +23,11 @@ mod trade;
 mod view;
 
 pub use cancel::{cancel, cancel_in};
-pub use create::{NewOrder, Order, create, create_in};
+pub use create::{NewOrder, Order, create, create_in, create_with};
 pub use deadline::{extend, extend_in, make_due, make_due_in};
 pub use error::OrderError;
 pub use log::LogRow;
+pub use options::{OrderOptions, set_options};
 pub use pay::{pay, pay_in};
 pub use payment_decision::{
     PaymentDecision, accept_payment, accept_payment_in, accept_rest, accept_rest_in, return_payment, return_payment_in,
@@ -35,7 +37,7 @@ pub use requests::{Change, Claim, Request, abandon_request, claim_request, delet
 pub use search::{OrderLine, orders_like, overdue_orders};
 pub use sqlx::{Error as SqlError, PgConnection};
 pub use stock::{Item, Stock, add_stock, stock};
-pub use summary::{Counts, Lateness, Summary, TimerSummary, counts, summary, timer_summary};
+pub use summary::{Counts, Lateness, Summary, TimerSummary, counts, revived, summary, timer_summary};
 pub use timeline::{TimelineEntry, timeline};
 pub use trade::{begin_prepay, expect_payment, prepay_created, write_off_trades};
 pub use view::{OrderView, PaymentView, show, stored_id};

@@ -97,6 +97,20 @@ pub async fn counts(connection: &mut PgConnection, prefix: &str) -> Result<Count
     })
 }
 
+/// Returns the number of orders whose IDs begin with `prefix`, and that a late payment has revived.
+///
+/// # Errors
+/// [`sqlx::Error`] if the database cannot be queried.
+pub async fn revived(connection: &mut PgConnection, prefix: &str) -> Result<i64, sqlx::Error> {
+    sqlx::query_scalar(
+        "select count(*) from order_log
+         where starts_with(order_id, $1) and from_status = 'closed' and starts_with(idempotency_key, 'payment:')",
+    )
+    .bind(prefix)
+    .fetch_one(connection)
+    .await
+}
+
 /// Returns the results of orders whose IDs begin with `prefix`.
 ///
 /// # Errors

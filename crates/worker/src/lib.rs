@@ -19,6 +19,9 @@ mod gateway;
 // Records payments that gateways report, and refunds late ones.
 mod money;
 
+// Publishes reminders before the deadline.
+mod reminders;
+
 // Closes overdue orders, and fires overdue timers, whose message was lost.
 mod sweep;
 
@@ -46,6 +49,7 @@ pub use parked::bulk::{BulkError, BulkProgress, ParkedSelection, RequeueResult, 
 pub use parked::recorder::ParkedRecorder;
 pub use receive::pipeline_settings::PipelineSettings;
 pub use receive::worker::Worker;
+pub use reminders::send_reminders;
 pub use settle::passive_close::PassiveClose;
 pub use settle::shared_book::SharedBook;
 pub use settle::shared_timers::SharedTimers;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use gateway_sim::Call::{self, Close, Query, Refund, RefundQuery};
@@ -112,6 +112,24 @@ struct Schedule {
     /// Whether support moves the deadline while a gateway is queried.
     is_extended: bool,
     deliveries: u64,
+    late: Option<Late>,
+}
+
+/// A customer who opens and pays the trades only after the order has closed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Late {
+    /// There is plenty of all items.
+    Plenty,
+    /// The order also has a cup, and the shop has only as many as were ordered.
+    WithCup,
+    /// The same, and somebody else buys a cup first.
+    CupIsSold,
+}
+
+impl Schedule {
+    fn has_cup(&self) -> bool {
+        matches!(self.late, Some(Late::WithCup | Late::CupIsSold))
+    }
 }
 
 fn draw(random: &mut Random, number: usize) -> Schedule {
@@ -126,10 +144,17 @@ fn draw(random: &mut Random, number: usize) -> Schedule {
         _ => End::None,
     };
     let count = 1 + usize::from(random.in_hundred(35)) + usize::from(random.in_hundred(15));
-    let attempts: Vec<Attempt> = (0..count).map(|place| draw_attempt(random, &id, place, end)).collect();
+    let mut attempts: Vec<Attempt> = (0..count).map(|place| draw_attempt(random, &id, place, end)).collect();
+    let is_late = end == End::None && random.in_hundred(15);
+    let late = is_late.then(|| random.pick(&[Late::Plenty, Late::WithCup, Late::CupIsSold]));
+    for attempt in attempts.iter_mut().filter(|_| is_late) {
+        attempt.plan.retain(|(call, _)| matches!(call, Refund(_) | RefundQuery(_)));
+        (attempt.is_scanned, attempt.is_paid_first, attempt.returned_minor) = (false, false, 0);
+        (attempt.prepay, attempt.in_mini_program) = ("attempted", false);
+    }
     let replaced = attempts.len() > 1 && attempts[1].gateway == attempts[0].gateway && random.in_hundred(50);
     let is_extended = end == End::None && random.in_hundred(15);
-    Schedule { id, attempts, replaced, end, is_extended, deliveries: 1 + random.below(3) }
+    Schedule { id, attempts, replaced, end, is_extended, deliveries: 1 + random.below(3), late }
 }
 
 fn draw_attempt(random: &mut Random, id: &str, place: usize, end: End) -> Attempt {
@@ -214,6 +239,8 @@ fn start(world: &World, simulators: &Simulators) -> Process {
         "warn",
         "--gateway-attempts-max",
         "500",
+        "--late-payments",
+        "accept",
     ]);
     world.start_command(command)
 }
@@ -276,7 +303,56 @@ async fn play(world: &World, simulators: &Simulators, schedules: &[Schedule]) {
          update inventory set available = available + {count} - p - r, reserved = r
          from (select count(*) filter (where status = 'paid') as p, count(*) filter (where status = 'pending') as r from orders) counted"
     ));
+    let with_cup = schedules.iter().filter(|schedule| schedule.has_cup()).map(|schedule| schedule.id.as_str());
+    let with_cup: Vec<&str> = with_cup.collect();
+    statements.push(format!(
+        "insert into inventory values ('cup', 0, {});
+         insert into order_items select id, 'cup', 1 from orders where id in ('{}')",
+        with_cup.len(),
+        with_cup.join("','")
+    ));
     world.execute(&format!("begin; {}; commit", statements.join("; "))).await;
+}
+
+/// Lets the late customers pay as soon as their orders have closed. Returns the number of cups that others have bought.
+async fn pay_late(world: &World, simulators: &Simulators, schedules: &[Schedule], left: &AtomicUsize) -> i64 {
+    let mut waiting: Vec<&Schedule> = schedules.iter().filter(|schedule| schedule.late.is_some()).collect();
+    let mut sold = 0;
+    while !waiting.is_empty() {
+        let ids: Vec<&str> = waiting.iter().map(|schedule| schedule.id.as_str()).collect();
+        let closed = sqlx::query_scalar("select id from orders where id = any($1) and status = 'closed'").bind(ids);
+        let closed: Vec<String> = closed.fetch_all(&world.pool).await.unwrap();
+        for schedule in waiting.extract_if(.., |schedule| closed.contains(&schedule.id)) {
+            if schedule.late == Some(Late::CupIsSold) {
+                let buy = "with sold as (update inventory set available = available - 1 where sku_id = 'cup' and available > 0 returning 1)
+                           select count(*) from sold";
+                sold += world.number(buy).await;
+            }
+            for Attempt { gateway, trade_no, plan, .. } in &schedule.attempts {
+                let ledger = simulators.of(gateway).ledger();
+                ledger.open(trade_no, PRICE, "CNY");
+                plan.iter().for_each(|(call, mishap)| ledger.plan(trade_no, *call, mishap.clone()));
+                assert!(ledger.pay(trade_no));
+            }
+        }
+        left.store(waiting.len(), Ordering::Relaxed);
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    sold
+}
+
+/// Checks the stock of cups, and that late payments have revived their orders unless a cup was missing.
+async fn check_revivals(world: &World, schedules: &[Schedule], cups_sold: i64) {
+    let books = books(world).await;
+    let is_paid = |schedule: &&Schedule| books[&schedule.id].status.as_deref() == Some("paid");
+    let (revived, refunded): (Vec<&Schedule>, Vec<&Schedule>) =
+        schedules.iter().filter(|schedule| schedule.late.is_some()).partition(is_paid);
+    let all = shop::revived(&mut *world.connection().await, "").await.unwrap();
+    println!("{all} orders were revived; {} late ones were not, because their cup was sold", refunded.len());
+    assert!(refunded.iter().all(|schedule| schedule.has_cup()));
+    let cups_left = i64::try_from(refunded.len()).unwrap() - cups_sold;
+    assert_eq!(world.shelf("cup").await, (cups_left, 0));
+    assert!(schedules.len() < SCHEDULES || !(revived.is_empty() || refunded.is_empty()));
 }
 
 /// Sends the notifications that come, as often as they come, until told to stop.
@@ -447,6 +523,7 @@ async fn random_schedules_end_with_ledgers_and_books_agreeing_to_the_cent() {
     let world = Arc::new(World::new().await);
     world.stock("tea", 1_000_000).await;
     play(&world, &simulators, &schedules).await;
+    assert!(world.overdue(&["late-payments", "accept"]).await.status.success());
     // Nothing is to be parked: whatever is drawn comes to an end by itself.
     let settings = GatewaySettings { attempts_max: 500, ..impatient() };
     let process = || start(&world, &simulators);
@@ -462,6 +539,8 @@ async fn random_schedules_end_with_ledgers_and_books_agreeing_to_the_cent() {
     let stop = AtomicBool::new(false);
     let notifying = notify(&world, &simulators, &schedules, settings, &stop);
     let extending = extend(&world, &simulators, &schedules, &stop);
+    let late_left = AtomicUsize::new(schedules.iter().filter(|schedule| schedule.late.is_some()).count());
+    let paying_late = pay_late(&world, &simulators, &schedules, &late_left);
     let driving = async {
         let foreign = world.foreign().await;
         let mut crashes = 0;
@@ -482,15 +561,16 @@ async fn random_schedules_end_with_ledgers_and_books_agreeing_to_the_cent() {
         until_none_is_left(&agree, async || {
             tokio::time::sleep(Duration::from_millis(200)).await;
             decide(&world).await;
+            let late_left = late_left.load(Ordering::Relaxed);
             let wrong = disagreements(&world, &simulators, &schedules).await;
             println!("{} payments do not agree yet, such as: {:?}", wrong.len(), wrong.first());
-            wrong.len() as u64
+            (wrong.len() + late_left) as u64
         })
         .await;
         stop.store(true, Ordering::Relaxed);
         crashes
     };
-    let ((), (), crashes) = tokio::join!(notifying, extending, driving);
+    let ((), (), cups_sold, crashes) = tokio::join!(notifying, extending, paying_late, driving);
 
     let paid = world.number("select count(*) from orders where status = 'paid'").await;
     let [there, here] = cents(&world, &simulators, &schedules).await;
@@ -498,6 +578,7 @@ async fn random_schedules_end_with_ledgers_and_books_agreeing_to_the_cent() {
     println!("{count} schedules, {attempts} attempts to pay, {crashes} crashes: {paid} paid; cents: {here:?}");
     assert_eq!(there, here, "to the cent (OVERDUE_TEST_SEED={seed})");
     assert_eq!(world.shelf("tea").await, (1_000_000 - paid, 0), "OVERDUE_TEST_SEED={seed}");
+    check_revivals(&world, &schedules, cups_sold).await;
     // Orders that were cheaper or free had their messages parked. They have settled since.
     eventually("nothing is parked", async || {
         world.number("select count(*) from parked where state = 'held'").await == 0

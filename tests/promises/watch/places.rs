@@ -2,10 +2,10 @@
 
 use gateway_sim::State;
 use serde_json::json;
-use tests::{Process, Receiver, SHOP_KEY, ShopService, WatchReport, World, eventually, impatient_command, simulator};
-use tokio::process::Command;
+use tests::{Process, ShopService, WatchReport, World, eventually, impatient_command, simulator};
 
 use super::{SWEEPING, has_listed, has_recorded};
+use crate::elsewhere::with_service;
 use crate::own_tables::{order, world_over};
 use crate::rights::DatabaseRoles;
 
@@ -138,11 +138,4 @@ async fn orders_of_a_service_that_lists_none_close_at_the_switch_although_their_
     eventually("the order closes", async || shop.status("due") == "closed").await;
     process.stop().await;
     world.close().await;
-}
-
-/// Adds the settings of the shop's service.
-fn with_service(mut command: Command, server: &Receiver) -> Command {
-    command.env("OVERDUE_SHOP_URL", server.url_of("/shop")).env("OVERDUE_SHOP_KEY_ID", SHOP_KEY.0);
-    command.env("OVERDUE_SHOP_SECRET", SHOP_KEY.1);
-    command
 }

@@ -37,7 +37,7 @@ pub struct Check {
 /// Name and sentence of each rule, with a query for the keys of the rows that break it. `$1` is the grace in seconds.
 /// `$2` has the reasons for parking a message that end when its orders are settled. IDs are compared in the collation
 /// "C" of Overdue's tables, because a shop's own IDs may have any collation.
-const CHECKS: [(&str, &str, &str); 19] = [
+const CHECKS: [(&str, &str, &str); 20] = [
     (
         "overdue_pending",
         "no order is pending past its deadline by more than the grace period",
@@ -61,8 +61,8 @@ const CHECKS: [(&str, &str, &str); 19] = [
         "select o.id as key from orders o
          left join order_log l on l.order_id = o.id collate \"C\"
          where o.status = 'closed'
-           -- The shop may have closed orders itself before the first start.
-           and (l.order_id is not null or coalesce(o.closed_at, o.created_at) >= (select at from first_start))
+           -- The shop may have closed orders itself before the first start. Behind a view, an order outlives its log.
+           and (l.order_id is not null or coalesce(o.closed_at, o.created_at) >= (select greatest(f.at, p.at) from first_start f, pruned p))
          group by o.id
          having count(*) filter (where l.to_status = 'closed') - count(*) filter (where l.from_status = 'closed') <> 1
             -- The shop closes orders itself during a watch.
@@ -94,7 +94,7 @@ const CHECKS: [(&str, &str, &str); 19] = [
         "keys_kept",
         "every order with an idempotency key of a close is closed, or was opened again",
         "select distinct o.id as key from idempotency_keys k join orders o on o.id collate \"C\" = k.order_id
-         where k.outcome = 'closed' and o.status <> 'closed'
+         where k.outcome = 'closed' and o.status <> 'closed' and k.created_at >= (select at from pruned)
            and not exists (select from order_log l
                            where l.order_id = o.id collate \"C\" and l.from_status = 'closed' and l.at >= k.created_at)",
     ),
@@ -130,6 +130,17 @@ const CHECKS: [(&str, &str, &str); 19] = [
          having count(distinct (p.gateway, p.transaction_id)) > 1",
     ),
     (
+        "revived_by_payment",
+        "every order that a late payment has revived was closed by its timeout, and has that payment on record",
+        "select l.order_id as key from order_log l
+         where l.from_status = 'closed' and l.to_status = 'paid' and l.idempotency_key like 'payment:%'
+           and (not exists (select from payments p
+                            where p.order_id = l.order_id and p.state = 'paid'
+                              and l.idempotency_key = 'payment:' || p.order_id || ':' || p.transaction_id)
+                or (select c.idempotency_key like 'payment-timeout:%' and c.operator is null from order_log c
+                    where c.order_id = l.order_id and c.to_status = 'closed' and c.id < l.id order by c.id desc limit 1) is not true)",
+    ),
+    (
         "no_refund_of_paid",
         "the payment of a paid order is not refunded",
         "select r.order_id as key from refunds r join orders o on o.id collate \"C\" = r.order_id
@@ -145,7 +156,7 @@ const CHECKS: [(&str, &str, &str); 19] = [
         "no order was closed without a query while orders without a recorded payment are paid at a gateway",
         "select o.id as key from orders o join gateways g on g.default_since < o.closed_at and o.id collate \"C\" ~ coalesce(g.trade_nos, '')
          where o.status = 'closed' and o.closed_at < transaction_timestamp() - $1 * interval '1 second'
-           and o.closed_at >= (select at from switched)
+           and o.closed_at >= (select greatest(s.at, p.at) from switched s, pruned p)
            and not exists (select from payments p where p.order_id = o.id collate \"C\")",
     ),
     (
@@ -248,6 +259,7 @@ pub async fn audit(client: &Client, grace: Duration) -> Result<Audit, BookError>
             "with parameters as (select $1::float8, $2::text[]),
                   switched as (select coalesce((select switched_at from order_book), '-infinity') as at),
                   first_start as (select greatest((select registered_at from order_book), at) as at from switched),
+                  pruned as (select coalesce((select pruned_before from order_policy), '-infinity') as at),
                   broken as ({query})
              select (select count(*) from broken), coalesce((select array_agg(key::text) from (select key from broken order by key limit 10) first_ten), '{{}}')"
         );

@@ -7,7 +7,7 @@ use crate::sql::query_value;
 
 /// Indexes that frequent statements need, with the consequence if one is missing. A shop's own tables need indexes on
 /// the same columns.
-const INDEXES: [(&str, &str); 18] = [
+const INDEXES: [(&str, &str); 20] = [
     ("orders_pending_by_deadline", "the sweep and the metrics read all orders"),
     ("outbox_timeouts", "the timeouts of new orders wait behind events"),
     ("outbox_events", "queries for events also scan all timeouts"),
@@ -24,6 +24,8 @@ const INDEXES: [(&str, &str); 18] = [
     ("timers_armed_by_due", "the sweep and the metrics read all timers"),
     ("timers_by_subject", "the timers of an order are slow to find"),
     ("timers_ended", "old timers are slow to delete"),
+    ("reminders_to_send", "reminders that are due are slow to find"),
+    ("order_options_to_look_at", "the reminders of single orders are slow to find"),
     ("parked_held", "parked messages are slow to count"),
     ("api_requests_by_age", "old API responses are slow to delete"),
 ];

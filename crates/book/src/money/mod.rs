@@ -1,7 +1,8 @@
 //! Gateways and money: the gateways that all processes share (`gateways`), the orders behind trade numbers
-//! (`trades`), and refunds (`refunds`).
+//! (`trades`), the rule for late payments (`late_payment_rule`), and refunds (`refunds`).
 
 mod gateways;
+mod late_payment_rule;
 mod refunds;
 mod trades;
 
@@ -10,5 +11,6 @@ pub use self::gateways::{
     gateway_conflicts, gateway_of, give_up_gateway, open_trades, record_default_trades, register_gateways,
     registered_gateways, replaced_gateway, set_default_gateway, unknown_gateways, unrecorded_trades, unserved_gateways,
 };
+pub use self::late_payment_rule::{LatePaymentRule, RuleOrigin};
 pub use self::refunds::{DueRefund, RefundProgress, RefundRecord, RefundStep, Refunds};
 pub use self::trades::Trades;

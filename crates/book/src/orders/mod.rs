@@ -1,19 +1,22 @@
 //! Orders: the interface [`OrderBook`], its implementation in PostgreSQL (`postgres`), and what surrounds them, such as
-//! the registered location of the orders, the check of a shop's own tables, repairs of stock, and the lock by which one
-//! process leads the sweep.
+//! the registered location of the orders, the check of a shop's own tables, repairs of stock, the deletion of old
+//! orders, and the lock by which one process leads the sweep.
 //!
 //! Begin with `order_book.rs`, then read `postgres/mod.rs`.
 
 mod column_types;
 mod held_orders;
+mod load_apart;
 mod order_book;
 mod order_location;
 mod postgres;
+mod pruning;
 mod stock_repairs;
 mod sweep_lock;
 
 pub use self::column_types::unfit_columns;
 pub use self::held_orders::{close_held_orders, close_held_shop_orders, held_at_switch};
+pub use self::load_apart::load_apart;
 pub use self::order_book::{
     Actor, BookResult, CloseRequest, ClosedOrder, EarlyTimeout, Hold, ItemReply, LoadedOrder, Obstacle, ObstacleKind,
     OrderBook, OverduePage, PageCursor, PageRequest, Payment, PaymentOutcome, RecordedTrade, Reply, Revision,
@@ -28,6 +31,7 @@ pub use self::postgres::{
     Attempt, BegunClose, BegunCloses, PendingOrder, PostgresBook, RemoteOrder, RemoteOrderTable, RemotePayment,
     SearchState, ShopOutage, ShopSearch, order_statements,
 };
+pub use self::pruning::{PruneReport, Pruning, keeps_settled_orders};
 pub use self::stock_repairs::{
     MissingStock, missing_stock, return_freed_stock, settle_reopened_stock, tidy_unreserved_orders,
 };

@@ -65,7 +65,7 @@ pub trait OrderBook: Send + Sync {
     }
 
     /// Records payments. A pending order becomes paid, and its stock is sold. If the order has ended before, the
-    /// payment is refunded. `payments` has each ID once.
+    /// payment is refunded, unless it revives the order. `payments` has each ID once.
     ///
     /// # Errors
     /// [`BookError`] if nothing was recorded, or if the result is unknown.

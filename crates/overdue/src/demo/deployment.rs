@@ -3,7 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-use book::Audit;
+use book::{Audit, LatePaymentRule};
 use broker::Broker;
 use database::Purpose;
 use tokio_util::sync::CancellationToken;
@@ -16,8 +16,8 @@ use crate::failure::Failure;
 use crate::output::print;
 use crate::run::{REPORT_EVERY, Roles, SHUTDOWN_TIMEOUT, watch_signals};
 use crate::settings::{
-    DatabaseSettings, HttpSettings, LaneSettings, ModeSettings, Role, RoleSettings, ShopSettings, TimerSettings,
-    WebhookSettings,
+    DatabaseSettings, HttpSettings, LaneSettings, LatePaymentSettings, ModeSettings, RetentionSettings, Role,
+    RoleSettings, ShopSettings, TimerSettings, WebhookSettings,
 };
 use crate::{ownership, servers};
 
@@ -58,7 +58,7 @@ impl Deployment {
         broker::declare(&topology, server).await?;
         // Without a mark, for example because PostgreSQL does not report its identity, the roles warn.
         drop(ownership::mark(&servers::client(&args.database, 1, Purpose::Shop)?, server, &topology).await);
-        let (tuning, gateways) = gateway.settings()?;
+        let (tuning, gateways, reminders) = gateway.settings()?;
         let settings = RoleSettings {
             database: args.database.clone(),
             broker: args.broker.clone(),
@@ -66,6 +66,9 @@ impl Deployment {
             tuning,
             gateways,
             shop,
+            reminders,
+            late_payments: LatePaymentSettings::of(LatePaymentRule::default()),
+            retention: RetentionSettings::default(),
             timers: TimerSettings::default(),
             webhooks,
         };

@@ -8,7 +8,7 @@ use serde_json::Value;
 use tokio::sync::mpsc::UnboundedReceiver;
 
 use crate::failure::Failure;
-use crate::settings::{GatewaySettings, Tuning};
+use crate::settings::{GatewaySettings, ReminderSettings, Tuning};
 
 /// Simulator with the files that configure the roles for it. Dropping it stops the simulator and deletes the files.
 pub(super) struct DemoGateway {
@@ -46,6 +46,8 @@ struct Standalone {
     tuning: Tuning,
     #[command(flatten)]
     gateways: GatewaySettings,
+    #[command(flatten)]
+    reminders: ReminderSettings,
 }
 
 impl Drop for DemoGateway {
@@ -66,7 +68,7 @@ impl DemoGateway {
     }
 
     /// Returns the settings with which the roles use these gateways.
-    pub(super) fn settings(&self) -> Result<(Tuning, GatewaySettings), Failure> {
+    pub(super) fn settings(&self) -> Result<(Tuning, GatewaySettings, ReminderSettings), Failure> {
         // The demo places many orders with similar deadlines, so a small window is enough for shared messages.
         let mut arguments = ["demo", "--coalesce-window", "50ms"].map(str::to_owned).to_vec();
         arguments.extend(self.needs.flags.iter().map(|&flag| flag.to_owned()));
@@ -75,7 +77,7 @@ impl DemoGateway {
             arguments.extend([format!("--{flag}"), value]);
         }
         let parsed = Standalone::try_parse_from(arguments).map_err(|error| Failure::settings(error.to_string()))?;
-        Ok((parsed.tuning, parsed.gateways))
+        Ok((parsed.tuning, parsed.gateways, parsed.reminders))
     }
 
     /// Writes a file of webhook endpoints with the shop's own service, and returns its path.

@@ -36,6 +36,10 @@ pub(super) type Visit = BoxFuture<'static, Result<VisitOutcome, Failure>>;
 pub(super) enum VisitOutcome {
     /// The shop has accepted the payment.
     PaidInShop,
+    /// The shop has accepted a payment that the customer made after a reminder.
+    PaidAfterReminder,
+    /// The customer has paid at a gateway after the order was closed, and the order accepts that.
+    PaidLate,
     /// The shop has accepted the cancellation.
     Cancelled,
     /// The customer has placed an order, and perhaps paid it at a gateway.
@@ -48,6 +52,9 @@ pub(super) enum VisitOutcome {
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct VisitCounts {
     pub(super) paid_in_shop: i64,
+    /// Part of `paid_in_shop`.
+    pub(super) paid_after_reminder: i64,
+    pub(super) paid_late: i64,
     pub(super) cancelled: i64,
     pub(super) too_late: u32,
 }
@@ -58,6 +65,8 @@ impl Add for VisitCounts {
     fn add(self, other: Self) -> Self {
         Self {
             paid_in_shop: self.paid_in_shop + other.paid_in_shop,
+            paid_after_reminder: self.paid_after_reminder + other.paid_after_reminder,
+            paid_late: self.paid_late + other.paid_late,
             cancelled: self.cancelled + other.cancelled,
             too_late: self.too_late + other.too_late,
         }
@@ -68,6 +77,11 @@ impl VisitCounts {
     fn count(&mut self, visit: VisitOutcome) {
         match visit {
             VisitOutcome::PaidInShop => self.paid_in_shop += 1,
+            VisitOutcome::PaidAfterReminder => {
+                self.paid_in_shop += 1;
+                self.paid_after_reminder += 1;
+            }
+            VisitOutcome::PaidLate => self.paid_late += 1,
             VisitOutcome::Cancelled => self.cancelled += 1,
             VisitOutcome::TooLate => self.too_late += 1,
             VisitOutcome::Done => {}

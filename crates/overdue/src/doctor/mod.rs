@@ -4,12 +4,13 @@ mod clock;
 mod contents;
 mod database;
 mod finding;
+mod notes;
 mod shop;
 
 use std::time::Instant;
 
 use ::database::Purpose;
-use book::{Flaw, Mode};
+use book::Flaw;
 use broker::RefusedEvents;
 use futures_util::FutureExt;
 use serde::Serialize;
@@ -25,8 +26,8 @@ use crate::output::{print, print_json, print_to_stderr};
 use crate::ownership::{OTHERS_CONSUME, Ownership, others_consume, ownership, refusal};
 use crate::servers;
 use crate::settings::{
-    BrokerSettings, DatabaseSettings, GatewaySettings, LaneSettings, ManagementSettings, RoleSettings, ShopSettings,
-    WebhookSettings,
+    BrokerSettings, DatabaseSettings, GatewaySettings, LaneSettings, LatePaymentSettings, ManagementSettings,
+    ReminderSettings, RetentionSettings, RoleSettings, ShopSettings, WebhookSettings,
 };
 
 #[derive(Debug, clap::Args)]
@@ -55,6 +56,12 @@ pub(crate) struct Scope {
     pub(crate) gateways: GatewaySettings,
     #[command(flatten)]
     pub(crate) shop: ShopSettings,
+    #[command(flatten)]
+    pub(crate) reminders: ReminderSettings,
+    #[command(flatten)]
+    pub(crate) late_payments: LatePaymentSettings,
+    #[command(flatten)]
+    pub(crate) retention: RetentionSettings,
 }
 
 /// Result of an examination.
@@ -70,8 +77,10 @@ pub(crate) struct Report {
 impl Scope {
     /// Returns the deployment as a process with these settings knows it.
     pub(crate) fn of(settings: &RoleSettings, lanes: &LaneSettings, management: &ManagementSettings) -> Self {
-        let RoleSettings { database, broker, webhooks, gateways, shop, .. } = settings.clone();
-        Self { database, broker, lanes: lanes.clone(), webhooks, management: management.clone(), gateways, shop }
+        let RoleSettings { database, broker, webhooks, gateways, shop, reminders, late_payments, retention, .. } =
+            settings.clone();
+        let (lanes, management) = (lanes.clone(), management.clone());
+        Self { database, broker, lanes, webhooks, management, gateways, shop, reminders, late_payments, retention }
     }
 }
 
@@ -97,12 +106,16 @@ pub(crate) async fn examine(scope: &Scope, needs_broker: bool) -> Result<Report,
     };
     // The futures are boxed because every caller would otherwise contain them, and compile seconds longer.
     let clock = database::examine(&scope.database, &local, &mut report.findings).boxed().await?;
-    if clock.is_some() && Mode::of(&servers::client(&scope.database, 1, Purpose::Shop)?).await == Ok(Mode::Watching) {
-        report.notes.push(Finding::new("deployment", "only watches, and closes no order", "see `overdue watch`"));
+    if clock.is_some() {
+        let client = servers::client(&scope.database, 1, Purpose::Shop)?;
+        report.notes.extend(notes::of_deployment(&client, scope.late_payments, scope.retention).await);
     }
     match &orders {
         OrderLocation::Database => {}
-        OrderLocation::ShopService(service) => report.findings.extend(shop::examine_service(service).await),
+        OrderLocation::ShopService(service) => {
+            let reminds = !scope.reminders.remind_before.is_empty();
+            report.findings.extend(shop::examine_service(service, reminds, scope.late_payments.rule().treatment).await);
+        }
         OrderLocation::ShopTables(database, _) => report.findings.extend(shop::examine_database(database).await),
     }
     if needs_broker || scope.broker.is_set() {

@@ -3,7 +3,8 @@
 use std::time::Instant;
 
 use mysql::{ShopDatabase, ShopFault};
-use remote::{CallFault, ShopService};
+use order::LatePayments;
+use remote::{CallFault, Feature, ShopService};
 
 use super::finding::Finding;
 
@@ -34,8 +35,8 @@ pub(super) async fn examine_database(database: &ShopDatabase) -> Vec<Finding> {
     vec![Finding::new(object, error.to_string(), advice)]
 }
 
-/// Examines a service with the shop's orders.
-pub(super) async fn examine_service(service: &ShopService) -> Vec<Finding> {
+/// Examines a service with the shop's orders, and whether it offers what reminders and late payments need.
+pub(super) async fn examine_service(service: &ShopService, reminds: bool, late_payments: LatePayments) -> Vec<Finding> {
     let object = format!("the shop's service at {}", service.host());
     let started = Instant::now();
     let described = match service.described().await {
@@ -51,6 +52,18 @@ pub(super) async fn examine_service(service: &ShopService) -> Vec<Finding> {
         }
     };
     let mut findings = Vec::new();
+    for (is_needed, feature, problem) in [
+        (reminds, Feature::Overdue, "lacks the feature `overdue`, so its orders get no reminders"),
+        (
+            late_payments == LatePayments::Accept,
+            Feature::Revive,
+            "lacks the feature `revive`, so late payments are refunded",
+        ),
+    ] {
+        if is_needed && !described.offers(feature) {
+            findings.push(Finding::new(&object, problem, "implement it as docs/order-service.md describes"));
+        }
+    }
     let skew = service.skew(&described);
     // The service read its clock at some moment during the call.
     if skew.abs() > SKEW_MAX + started.elapsed() {

@@ -16,7 +16,7 @@ use super::samples::Samples;
 use super::server_wait::respond_during;
 use crate::failure::Failure;
 use crate::gateways::gateways_in;
-use crate::order_location::OrderLocation;
+use crate::order_location::{OrderLocation, check_late_payments};
 use crate::servers;
 use crate::settings::{HttpSettings, LaneSettings, Role, RoleSettings, WebhookSettings, topology};
 
@@ -72,6 +72,9 @@ impl<'a> Context<'a> {
         let gateways =
             if settles(&roles) { gateways_in(settings.mode.mode(), &settings.gateways)? } else { Gateways::none() };
         let orders = OrderLocation::of(&settings.shop)?;
+        if settles(&roles) {
+            check_late_payments(&orders.registered(), settings.late_payments.rule().treatment)?;
+        }
         let endpoints = if roles.contains(&Role::Webhooks) { endpoints(&settings.webhooks)? } else { Vec::new() };
         let served = serve(&roles, http, only.contains(&Role::Console), &settings.webhooks, &lanes).await?;
         if served.as_ref().is_none_or(|served| served.console.is_none()) {

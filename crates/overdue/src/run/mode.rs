@@ -1,44 +1,21 @@
 //! Agreement of all processes on whether the deployment watches or closes. The first process that starts decides.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use book::{Mode, ProcessRow, Processes, SILENT_AFTER};
+use book::{Mode, SILENT_AFTER};
 use database::Client;
 use tokio_util::sync::CancellationToken;
 
+use super::other_processes::conflicting_process;
 use crate::failure::Failure;
-
-/// Time between two attempts to switch, while processes of the other mode may be dead.
-const RETRY_EVERY: Duration = Duration::from_millis(500);
 
 /// Time between two comparisons of a running process with the deployment.
 const COMPARE_EVERY: Duration = Duration::from_secs(5);
 
-/// Fails if processes run in the other mode. The heartbeat of one that was killed stays for some seconds, so this waits
-/// until each has either sent another one or become silent. Silent ones get the time `patience` to send one.
+/// Fails if processes run in the other mode. Silent ones get the time `patience` to send a heartbeat.
 pub(super) async fn refuse_other_mode(client: &Client, mode: Mode, patience: Duration) -> Result<(), Failure> {
-    let (processes, begun) = (Processes::new(client.clone()), Instant::now());
-    let mut before: Option<Vec<ProcessRow>> = None;
-    while Mode::of(client).await? != mode {
-        let rows = processes.all().await?;
-        if rows.is_empty() || rows.iter().all(ProcessRow::is_silent) && begun.elapsed() >= patience {
-            break;
-        }
-        let before = before.get_or_insert_with(|| {
-            tracing::info!("processes of the other mode have not stopped cleanly; checking whether they still run");
-            rows.clone()
-        });
-        let is_same =
-            |row: &ProcessRow, old: &ProcessRow| (&row.heartbeat.id, row.seen_at) == (&old.heartbeat.id, old.seen_at);
-        // The heartbeat may also be that of a process which has just made the same switch.
-        if let Some(row) = rows.iter().find(|row| !before.iter().any(|old| is_same(row, old)))
-            && Mode::of(client).await? != mode
-        {
-            return Err(conflict(mode, &format!("process {} on {}", row.heartbeat.pid, row.heartbeat.host)));
-        }
-        tokio::time::sleep(RETRY_EVERY).await;
-    }
-    Ok(())
+    let differs = || async { Ok(Mode::of(client).await? != mode) };
+    conflicting_process(client, patience, |_| true, differs).await?.map_or(Ok(()), |other| Err(conflict(mode, &other)))
 }
 
 /// Switches the deployment to this mode, unless it has it.

@@ -11,8 +11,8 @@ use tokio_util::sync::CancellationToken;
 use webhook::Endpoint;
 use worker::Gateways;
 
-use super::mode;
 use super::server_wait::retry_during_outage;
+use super::{late_payments, mode};
 use crate::copied_database::register_services;
 use crate::failure::Failure;
 use crate::gateways::agree;
@@ -47,7 +47,7 @@ const FIRST_CHECK_MAX: Duration = Duration::from_secs(10);
 
 /// Returns true if one of the roles settles orders.
 pub(super) fn settles(roles: &[Role]) -> bool {
-    [Role::Worker, Role::Sweep, Role::Api].iter().any(|role| roles.contains(role))
+    Role::SETTLING.iter().any(|role| roles.contains(role))
 }
 
 /// Connects to the database, for which it waits if necessary, and checks the broker. Returns the relay's pool, and the
@@ -93,6 +93,7 @@ impl DatabaseRequirements<'_> {
             let takes_any_order = self.roles.contains(&Role::Worker) || self.roles.contains(&Role::Sweep);
             agree(self.gateways, &self.settings.gateways, &client, takes_any_order).await?;
             servers::check_columns(&client).await?;
+            late_payments::agree(&client, self.settings.late_payments).await?;
         }
         if !self.endpoints.is_empty() {
             let urls = self.endpoints.iter().map(|endpoint| (endpoint.name.as_str(), endpoint.url.as_str()));

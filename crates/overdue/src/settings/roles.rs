@@ -6,7 +6,8 @@ use worker::{PipelineSettings, SweepSettings};
 
 use super::duration::{HumanDuration, duration, positive_up_to_a_day, up_to_a_day};
 use super::{
-    BrokerSettings, DatabaseSettings, GatewaySettings, ModeSettings, ShopSettings, TimerSettings, WebhookSettings,
+    BrokerSettings, DatabaseSettings, GatewaySettings, LatePaymentSettings, ModeSettings, ReminderSettings,
+    RetentionSettings, ShopSettings, TimerSettings, WebhookSettings,
 };
 use crate::failure::Failure;
 
@@ -25,6 +26,12 @@ pub(crate) struct RoleSettings {
     pub(crate) gateways: GatewaySettings,
     #[command(flatten)]
     pub(crate) shop: ShopSettings,
+    #[command(flatten)]
+    pub(crate) reminders: ReminderSettings,
+    #[command(flatten)]
+    pub(crate) late_payments: LatePaymentSettings,
+    #[command(flatten)]
+    pub(crate) retention: RetentionSettings,
     #[command(flatten)]
     pub(crate) timers: TimerSettings,
     #[command(flatten)]
@@ -52,6 +59,9 @@ impl Role {
     /// Every role, in the order in which a process starts them.
     pub(crate) const ALL: [Self; 6] =
         [Self::Relay, Self::Webhooks, Self::Worker, Self::Sweep, Self::Api, Self::Console];
+
+    /// The roles that settle orders.
+    pub(crate) const SETTLING: [Self; 3] = [Self::Worker, Self::Sweep, Self::Api];
 
     /// The name that `--only`, logs and heartbeats use.
     pub(crate) fn name(self) -> &'static str {
@@ -116,7 +126,7 @@ impl RoleSettings {
                 HumanDuration(Lanes::MARGIN)
             )));
         }
-        Ok(())
+        self.reminders.times().map(drop)
     }
 
     pub(crate) fn relay(&self) -> RelaySettings {

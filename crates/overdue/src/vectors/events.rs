@@ -9,11 +9,15 @@ pub(super) fn groups() -> Vec<Group> {
     let data = [
         (
             EventKind::OrderClosed,
-            r#"{"amount_minor":1999,"currency":"CNY","closed_at":"2026-11-22T08:30:00Z","payment_deadline":"2026-11-22T08:30:00Z","reason":"payment timeout","actor":"worker"}"#,
+            r#"{"amount_minor":1999,"currency":"CNY","closed_at":"2026-11-22T08:30:00Z","payment_deadline":"2026-11-22T08:30:00Z","reason":"payment timeout","actor":"worker","items":[{"sku":"tea","quantity":2}]}"#,
         ),
         (
             EventKind::OrderPaid,
-            r#"{"amount_minor":1999,"currency":"CNY","paid_at":"2026-11-22T08:29:59Z","transaction_id":"4200","gateway":"wechat","actor":"worker"}"#,
+            r#"{"amount_minor":1999,"currency":"CNY","paid_at":"2026-11-22T08:29:59Z","transaction_id":"4200","gateway":"wechat","actor":"worker","items":[{"sku":"tea","quantity":2}],"revived":false}"#,
+        ),
+        (
+            EventKind::OrderExpiring,
+            r#"{"amount_minor":1999,"currency":"CNY","payment_deadline":"2026-11-22T08:40:00Z","remind_before_s":600,"items":[{"sku":"tea","quantity":2}]}"#,
         ),
         (
             EventKind::PaymentLate,

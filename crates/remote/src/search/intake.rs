@@ -1,7 +1,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use book::{BegunCloses, BookError, OrderBook as _, RemoteOrder, RemotePayment, ShopSearch, WatchLog};
+use book::{BegunCloses, BookError, RemoteOrder, RemotePayment, ShopSearch, WatchLog, load_apart};
 use mysql::{FoundOrder, FoundOrders, OrderTerms, ShopDatabase};
 use order::{Deadline, Money, OrderId, OrderStatus, Prepay};
 use time::OffsetDateTime;
@@ -18,9 +18,6 @@ pub(super) struct Intake {
     /// Record of the watch, and the earliest deadline of its timeouts. `None` means that the deployment closes orders.
     pub(super) watch: Option<(WatchLog, OffsetDateTime)>,
 }
-
-/// Maximum number of orders that are loaded at a time.
-const LOAD_MAX: usize = 256;
 
 /// Maximum number of orders that one transaction records.
 const RECORD_MAX: usize = 2048;
@@ -75,16 +72,7 @@ impl Intake {
     /// Loads orders that have changed at the shop, which records their state and arms their timeouts. An order that makes
     /// a call fail is left to its message.
     pub(super) async fn load(&self, ids: &[OrderId]) -> Result<(), BookError> {
-        let mut parts: Vec<&[OrderId]> = ids.chunks(LOAD_MAX).collect();
-        while let Some(part) = parts.pop() {
-            match self.book.load(part, None).await {
-                Ok(_) => {}
-                Err(error @ (BookError::Unavailable(_) | BookError::Misconfigured(_))) => return Err(error),
-                Err(_) if part.len() > 1 => parts.extend(<[_; 2]>::from(part.split_at(part.len() / 2))),
-                Err(error) => tracing::debug!(%error, order = %part[0], "an order cannot be loaded"),
-            }
-        }
-        Ok(())
+        load_apart(&self.book, ids).await.map(drop)
     }
 }
 

@@ -40,6 +40,8 @@ pub enum Feature {
     Overdue,
     /// Reports about unpaid trades at gateways.
     Note,
+    /// Late payments that revive their orders.
+    Revive,
 }
 
 impl Described {
@@ -49,6 +51,7 @@ impl Described {
         let word = match feature {
             Feature::Overdue => "overdue",
             Feature::Note => "note",
+            Feature::Revive => "revive",
         };
         self.features.iter().any(|offered| offered == word)
     }

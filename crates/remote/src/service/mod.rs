@@ -9,7 +9,9 @@ mod shop_service;
 mod signed_client;
 mod verify;
 
+use std::collections::HashSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use book::{Actor, BookError, CloseRequest, OverduePage, PageCursor, PageRequest, Payment, PendingOrder, TradeNote};
@@ -19,7 +21,8 @@ use serde_json::{Value, json};
 use time::OffsetDateTime;
 
 pub use self::call_fault::CallFault;
-use self::contract::{Described, Feature, ITEMS_MAX, OverdueItem};
+pub use self::contract::Feature;
+use self::contract::{Described, ITEMS_MAX, OverdueItem};
 use self::requests::{Item, close_item, pay_item, text};
 pub use self::shop_service::{ShopService, ShopServiceSettings};
 pub use self::verify::verify;
@@ -29,6 +32,22 @@ impl ShopService {
     async fn settled(&self, items: Vec<Item>) -> Result<Settled, BookError> {
         let (now, verdicts, fault) = self.settle(items).await?;
         Ok(Settled { now, verdicts, whole: fault.map_or(Ok(()), |fault| Err(fault.into())) })
+    }
+
+    /// Returns all pending orders that are due within this time, or `None` if the service cannot list them.
+    pub(crate) async fn due_within(&self, time: Duration) -> Result<Option<Vec<PendingOrder>>, BookError> {
+        let before = self.described().await?.clock + time;
+        let (mut orders, mut after) = (Vec::new(), None);
+        loop {
+            let Some((items, next)) = self.page(before, after.as_ref(), ITEMS_MAX).await? else { return Ok(None) };
+            orders.extend(items.iter().filter_map(|item| {
+                Some(PendingOrder { id: id_of(item)?, deadline: item["payment_deadline"].as_str()?.parse().ok()? })
+            }));
+            after = next;
+            if after.is_none() {
+                return Ok(Some(orders));
+            }
+        }
     }
 
     /// Returns a page of pending orders that are due before this time, and the start of the next page. `None` means
@@ -72,6 +91,23 @@ impl Shop for ShopService {
         self.settled(payments.iter().map(|payment| pay_item(payment, by)).collect()).await
     }
 
+    async fn pay_or_revive(
+        &self,
+        payments: &[Payment],
+        revivable: &HashSet<OrderId>,
+        by: &Actor,
+    ) -> Result<Settled, BookError> {
+        let revives = !revivable.is_empty() && self.described().await?.offers(Feature::Revive);
+        let item = |payment: &Payment| {
+            let mut item = pay_item(payment, by);
+            if revives && revivable.contains(&payment.id) {
+                item.json["revive"] = Value::Bool(true);
+            }
+            item
+        };
+        self.settled(payments.iter().map(item).collect()).await
+    }
+
     fn remembers_closes(&self) -> bool {
         true
     }
@@ -108,18 +144,7 @@ impl Shop for ShopService {
 
     /// Requests the orders that are due within a year, which are all that a shop has in practice.
     async fn pending(&self) -> Result<Option<Vec<PendingOrder>>, BookError> {
-        let before = self.described().await?.clock + time::Duration::days(366);
-        let (mut orders, mut after) = (Vec::new(), None);
-        loop {
-            let Some((items, next)) = self.page(before, after.as_ref(), ITEMS_MAX).await? else { return Ok(None) };
-            orders.extend(items.iter().filter_map(|item| {
-                Some(PendingOrder { id: id_of(item)?, deadline: item["payment_deadline"].as_str()?.parse().ok()? })
-            }));
-            after = next;
-            if after.is_none() {
-                return Ok(Some(orders));
-            }
-        }
+        self.due_within(Duration::from_hours(24 * 366)).await
     }
 }
 

@@ -80,9 +80,7 @@ async fn take_steps(
             Step::Conclude(verdict) => return Ok(verdict),
             Step::Query => {
                 queried_at = time.now();
-                let trade = client.call(CallKind::Query, about, client.gateway.query(&trade_no)).await;
-                log_step(client, order, &format!("query {trade_no}"), &trade, describe_trade);
-                let trade = trade?;
+                let trade = query_trade(client, order, &trade_no).await?;
                 if trade.state != TradeState::NotFound {
                     // If the gateway denies later that the trade exists, one of its two answers is wrong.
                     (*exists, payment.prepay) = (true, Prepay::Created);
@@ -108,6 +106,14 @@ async fn take_steps(
             }
         };
     }
+}
+
+/// Queries a trade, and records the answer among the steps of its order.
+pub(crate) async fn query_trade(client: &GatewayClient, order: &OrderId, trade_no: &str) -> Result<Trade, CallError> {
+    let about = client.gateway.payment_no(trade_no);
+    let trade = client.call(CallKind::Query, about, client.gateway.query(trade_no)).await;
+    log_step(client, order, &format!("query {trade_no}"), &trade, describe_trade);
+    trade
 }
 
 fn log_step<T>(

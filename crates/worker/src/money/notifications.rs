@@ -285,9 +285,11 @@ impl Notifications {
         let mut paid = self.book.book.pay(&[payment], &Actor::on_timeout("notification"), None).await?;
         match paid.items.remove(&id) {
             Some(ItemReply::Done(outcome)) => {
-                if outcome == PaymentOutcome::Paid {
-                    self.gateways.metrics().paid_by_notification.inc();
+                let metrics = self.gateways.metrics();
+                if matches!(outcome, PaymentOutcome::Paid | PaymentOutcome::Revived) {
+                    metrics.paid_by_notification.inc();
                 }
+                metrics.revived.inc_by((outcome == PaymentOutcome::Revived).into());
                 Ok(NotificationOutcome::Credited(id, outcome))
             }
             Some(ItemReply::Unknown) => Ok(NotificationOutcome::UnknownOrder),

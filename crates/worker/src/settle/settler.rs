@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
-use book::{BookError, ClosedOrder, ItemReply, Reply, ServerTime, TradeNote, UnmatchedPayment};
+use book::{BookError, ClosedOrder, ItemReply, PaymentOutcome, Reply, ServerTime, TradeNote, UnmatchedPayment};
 use order::{Attempts, OrderId, ParkReason, TimeoutId};
 
 use self::order_progress::OrderProgress;
@@ -255,6 +255,7 @@ impl Settler {
         self.take_closes(Reply { time, ..closed }, progress);
         let now = time.now();
         for (id, reply) in paid.items {
+            self.metrics.revived.inc_by((reply == ItemReply::Done(PaymentOutcome::Revived)).into());
             progress.take_payment_reply(id, reply, &plan.pay, now);
         }
         Ok(())

@@ -32,6 +32,8 @@ impl Payment {
 pub enum PaymentOutcome {
     /// The order was pending and is now paid.
     Paid,
+    /// The order was closed, and is paid now, because it accepts late payments and its stock was available.
+    Revived,
     /// The order was closed or cancelled before, so the payment is refunded.
     Late,
     /// The payment was recorded before, as a payment or as a refund.
@@ -56,6 +58,7 @@ impl PaymentOutcome {
     pub fn words(self) -> &'static str {
         match self {
             Self::Paid => "the order is paid",
+            Self::Revived => "the order had closed, and is paid now",
             Self::Late => "the order had ended, so the payment is refunded",
             Self::AlreadyRecorded => "the payment was recorded before",
             Self::Duplicate => "the order was paid before, so the payment is refunded",

@@ -3,15 +3,15 @@ mod show;
 
 use clap::Subcommand;
 use database::SqlxConnection;
-use order::{Operator, OrderId};
-use shop::{Item, NewOrder, PaymentDecision};
+use order::{LatePayments, Operator, OrderId, ReminderTimes};
+use shop::{Item, NewOrder, OrderOptions, PaymentDecision};
 
 use self::close_old::{OldStock, close_old};
 use crate::failure::Failure;
 use crate::order_location::{OrderLocation, are_elsewhere};
 use crate::output::print;
 use crate::servers;
-use crate::settings::{DatabaseSettings, GatewayName, HumanDuration, ShopSettings, positive};
+use crate::settings::{DatabaseSettings, GatewayName, HumanDuration, ShopSettings, positive, reminder_times};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Args {
@@ -38,6 +38,12 @@ pub(crate) enum Args {
         /// Time that the customer has to pay
         #[arg(long, default_value = "30m", value_parser = positive, value_name = "DURATION")]
         payment_timeout: HumanDuration,
+        /// Times before the deadline at which this order gets a reminder, or `none`; default: those of the processes
+        #[arg(long, value_parser = reminder_times, value_name = "DURATION,...")]
+        remind_before: Option<ReminderTimes>,
+        /// Treatment of a payment that arrives after this order has closed; default: that of the processes
+        #[arg(long, value_name = "refund|accept")]
+        late_payments: Option<LatePayments>,
     },
     /// Mark a pending order as paid
     Pay {
@@ -132,7 +138,18 @@ pub(crate) struct DecideArgs {
 
 pub(crate) async fn run(args: Args) -> Result<(), Failure> {
     match args {
-        Args::Create { database, shop, id, items, amount_minor, currency, gateway, payment_timeout } => {
+        Args::Create {
+            database,
+            shop,
+            id,
+            items,
+            amount_minor,
+            currency,
+            gateway,
+            payment_timeout,
+            remind_before,
+            late_payments,
+        } => {
             if let Some(gateway) = gateway {
                 let checked = gateway.check_trade_no(id.as_str());
                 checked.map_err(|why| {
@@ -141,7 +158,8 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
             }
             let gateway = gateway.map(|gateway| gateway.as_str().to_owned());
             let new = NewOrder { id, amount_minor, currency, items, gateway, payment_timeout: payment_timeout.0 };
-            let order = shop::create(&mut *orders_database(&shop, &database).await?, &new).await?;
+            let options = OrderOptions { remind_before, late_payments };
+            let order = shop::create_with(&mut *orders_database(&shop, &database).await?, &new, &options).await?;
             print(format_args!("order {} must be paid by {} (in {payment_timeout})", order.id, order.deadline));
         }
         Args::Pay { database, shop, id, transaction_id } => {

@@ -120,7 +120,7 @@ mod tests {
     fn faultless() -> Outcome {
         let trades = [("1", State::Paid), ("2", State::Paid), ("3", State::Refunded), ("4", State::Closed)];
         Outcome {
-            visits: VisitCounts { paid_in_shop: 1, cancelled: 1, too_late: 0 },
+            visits: VisitCounts { paid_in_shop: 1, cancelled: 1, ..VisitCounts::default() },
             opening: Opening { skus: 2, pieces: 10, coupons: 1, last_id: 0 },
             books: Books {
                 counts: Counts { waiting: 0, paid: 2, cancelled: 1, closed: 3 },

@@ -1,12 +1,13 @@
 //! Customers of the shop: each places an order, and then pays, cancels or does nothing.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use database::SqlxPool;
-use order::{Deadline, OrderId, TimerId};
-use outbox::TimerDue;
-use shop::{NewOrder, OrderError};
+use order::{LatePayments, OrderId, OrderStatus};
+use shop::{NewOrder, OrderError, OrderOptions};
+use tokio::sync::watch;
 
 use crate::demo::customer_mix::Behaviour;
 use crate::demo::gateway::DemoGateway;
@@ -33,28 +34,37 @@ pub(super) fn trades(id: &OrderId, number: u32, behaviour: Behaviour) -> Vec<Tra
     }
 }
 
+/// Time until a customer pays or cancels.
+pub(super) enum Delay {
+    Thinking(Duration),
+    /// The customer waits until the order is among those whose reminders have arrived.
+    UntilReminder(watch::Receiver<HashSet<String>>),
+    /// The customer opens the gateway's page only after the close. The gateway did not have the trade before, so nobody
+    /// could close it.
+    UntilClosed,
+}
+
 /// Customer with an order and a plan.
 pub(super) struct Customer {
     pub(super) pool: SqlxPool,
     pub(super) gateway: Arc<DemoGateway>,
     pub(super) order: NewOrder,
     pub(super) behaviour: Behaviour,
-    /// Time until the customer pays or cancels.
-    pub(super) thinking_time: Duration,
-    /// Timer that reminds the customer to pay.
-    pub(super) reminder: TimerId,
+    pub(super) delay: Delay,
     pub(super) trades: Vec<Trade>,
 }
 
+/// Time after which a customer who pays late looks again whether the order is closed.
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+
 impl Customer {
-    /// Creates the order, its reminder and its trades.
+    /// Creates the order and its trades.
     pub(super) async fn place_order(&self) -> Result<(), Failure> {
-        let order = &self.order;
+        let (order, is_late) = (&self.order, matches!(self.delay, Delay::UntilClosed));
         let mut connection = self.pool.get().await?;
-        let created = shop::create(&mut connection, order).await?;
-        // The reminder is sent a second before the deadline.
-        let remind_at = Deadline::at(created.deadline.instant() - Duration::from_secs(1));
-        outbox::arm_timer(&mut connection, &self.reminder, TimerDue::At(remind_at), None).await?;
+        let options =
+            OrderOptions { late_payments: is_late.then_some(LatePayments::Accept), ..OrderOptions::default() };
+        shop::create_with(&mut connection, order, &options).await?;
         for Trade { gateway, trade_no } in &self.trades {
             match shop::begin_prepay(&mut connection, &order.id, gateway, Some(trade_no)).await {
                 Ok(()) => {}
@@ -62,16 +72,28 @@ impl Customer {
                 Err(OrderError::Overdue { .. } | OrderError::NotPending { .. }) => return Ok(()),
                 Err(error) => return Err(error.into()),
             }
-            self.gateway.ledger().open(trade_no, order.amount_minor, &order.currency);
-            shop::prepay_created(&mut connection, &order.id, gateway, Some(trade_no)).await?;
+            if !is_late {
+                self.gateway.ledger().open(trade_no, order.amount_minor, &order.currency);
+                shop::prepay_created(&mut connection, &order.id, gateway, Some(trade_no)).await?;
+            }
         }
         Ok(())
     }
 
     /// Waits, and then pays, cancels or does nothing.
-    pub(super) async fn decide(self) -> Result<VisitOutcome, Failure> {
-        if self.behaviour.acts() {
-            tokio::time::sleep(self.thinking_time).await;
+    pub(super) async fn decide(mut self) -> Result<VisitOutcome, Failure> {
+        let mut paid = VisitOutcome::PaidInShop;
+        match &mut self.delay {
+            Delay::Thinking(_) if !self.behaviour.acts() => {}
+            Delay::Thinking(time) => tokio::time::sleep(*time).await,
+            Delay::UntilReminder(reminded) => {
+                let reminder = reminded.wait_for(|ids| ids.contains(self.order.id.as_str()));
+                if !matches!(tokio::time::timeout(self.order.payment_timeout, reminder).await, Ok(Ok(_))) {
+                    return Ok(VisitOutcome::TooLate);
+                }
+                paid = VisitOutcome::PaidAfterReminder;
+            }
+            Delay::UntilClosed => return self.pay_after_close().await,
         }
         let mut payments = self.trades.iter().take(self.behaviour.payments());
         if !payments.all(|trade| self.gateway.ledger().pay(&trade.trade_no)) {
@@ -82,17 +104,31 @@ impl Customer {
         }
         let (id, mut connection) = (&self.order.id, self.pool.get().await?);
         let (changed, visit) = if self.behaviour == Behaviour::Pay {
-            (shop::pay(&mut connection, id, Some(&format!("demo-payment-{id}"))).await, VisitOutcome::PaidInShop)
+            (shop::pay(&mut connection, id, Some(&format!("demo-payment-{id}"))).await, paid)
         } else {
             (shop::cancel(&mut connection, id).await, VisitOutcome::Cancelled)
         };
         match changed {
-            Ok(()) => {
-                outbox::cancel_timer(&mut connection, &self.reminder).await?;
-                Ok(visit)
-            }
+            Ok(()) => Ok(visit),
             Err(OrderError::Overdue { .. } | OrderError::NotPending { .. }) => Ok(VisitOutcome::TooLate),
             Err(error) => Err(error.into()),
         }
+    }
+
+    async fn pay_after_close(&self) -> Result<VisitOutcome, Failure> {
+        tokio::time::sleep(self.order.payment_timeout).await;
+        let order = loop {
+            match shop::show(&mut *self.pool.get().await?, &self.order.id).await? {
+                order if order.status != OrderStatus::Pending.as_str() => break order,
+                _ => tokio::time::sleep(LOOK_EVERY).await,
+            }
+        };
+        // On a slow machine, the deadline may have passed before the payment could begin.
+        let Some(trade) = self.trades.first().filter(|_| !order.payments.is_empty()) else {
+            return Ok(VisitOutcome::TooLate);
+        };
+        self.gateway.ledger().open(&trade.trade_no, self.order.amount_minor, &self.order.currency);
+        self.gateway.ledger().pay(&trade.trade_no);
+        Ok(VisitOutcome::PaidLate)
     }
 }

@@ -18,8 +18,12 @@ use crate::failure::Failure;
 use crate::servers;
 use crate::settings::ShopSettings;
 
-/// The shop's own service reminds customers.
-const NEEDS: Needs = Needs { event: "timer.remind", flags: &[] };
+/// The shop's own service passes reminders on to customers. Orders last seconds, so Overdue waits as briefly before it
+/// queries a trade again that a gateway does not have.
+const NEEDS: Needs = Needs {
+    event: "order.expiring",
+    flags: &["--remind-before", "3s", "--gateway-not-found-gap", "500ms", "--gateway-look-again-after", "2s"],
+};
 
 /// Opens the shop, and reports what has become of its orders.
 pub(super) async fn play(args: &Args) -> Result<Report, Failure> {
@@ -31,7 +35,6 @@ pub(super) async fn play(args: &Args) -> Result<Report, Failure> {
     let demo_shop = OverdueShop::open(pool, gateway, arrivals, args.skus).await?;
     let stock_before = demo_shop.stock().await?;
     let visits = visits::serve(&demo_shop, arrivals, &deployment.closing).await?;
-    demo_shop.wait_for_reminders().await?;
     deployment.stop().await?;
 
     let mut connection = demo_shop.pool.get().await?;
@@ -41,7 +44,7 @@ pub(super) async fn play(args: &Args) -> Result<Report, Failure> {
         ledger: demo_shop.gateway.counts(),
         stock_before,
         stock_after: shop::stock(&mut connection, &demo_shop.prefix).await?,
-        timers: shop::timer_summary(&mut connection, &demo_shop.prefix).await?,
+        revived: shop::revived(&mut connection, &demo_shop.prefix).await?,
         hooks: demo_shop.gateway.hooks(),
         audit: audit(&args.database).await?,
     };

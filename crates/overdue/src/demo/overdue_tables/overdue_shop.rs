@@ -1,13 +1,15 @@
 //! Simulated shop whose orders are in Overdue's tables.
 
+use std::collections::HashSet;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use database::SqlxPool;
-use order::{OrderId, TimerId};
+use order::OrderId;
 use shop::{Counts, Item, NewOrder, Stock};
+use tokio::sync::watch;
 
-use super::customer::{Customer, trades};
+use super::customer::{Customer, Delay, trades};
 use crate::demo::arrivals::Arrivals;
 use crate::demo::customer_mix::{Behaviour, THINKING_TIME_MAX, behaviour, timeout_s};
 use crate::demo::gateway::{DemoGateway, LedgerCounts};
@@ -25,11 +27,13 @@ pub(super) struct OverdueShop {
     /// Prefix of the IDs and SKUs of this run, which separates them from those of other runs.
     pub(super) prefix: String,
     skus: u32,
+    /// IDs of the orders whose reminders have arrived.
+    reminded: watch::Receiver<HashSet<String>>,
 }
 
 impl DemoShop for OverdueShop {
     async fn place_order(&self, number: u32) -> Result<Visit, Failure> {
-        let customer = self.customer(number)?;
+        let customer = self.customer(number);
         customer.place_order().await?;
         Ok(Box::pin(customer.decide()))
     }
@@ -60,7 +64,8 @@ impl OverdueShop {
         skus: u32,
     ) -> Result<Self, Failure> {
         let id = uuid::Uuid::now_v7().simple().to_string();
-        let shop = Self { pool, gateway: Arc::new(gateway), prefix: format!("demo-{}-", &id[..12]), skus };
+        let (prefix, reminded) = (format!("demo-{}-", &id[..12]), collect_reminders(&gateway));
+        let shop = Self { pool, gateway: Arc::new(gateway), prefix, skus, reminded };
         let quantity = i64::from(arrivals.orders_max() / skus + 1) * 10;
         let mut connection = shop.pool.get().await?;
         for number in 0..skus {
@@ -78,32 +83,21 @@ impl OverdueShop {
         Ok(shop::stock(&mut *self.pool.get().await?, &self.prefix).await?)
     }
 
-    /// Waits up to 20 seconds until the webhook of each fired reminder has arrived at the shop's own service.
-    pub(super) async fn wait_for_reminders(&self) -> Result<(), Failure> {
-        let limit = Instant::now() + Duration::from_secs(20);
-        loop {
-            let timers = shop::timer_summary(&mut *self.pool.get().await?, &self.prefix).await?;
-            let arrived = signed(self.gateway.hooks().events);
-            if (timers.armed == 0 && arrived >= timers.fired) || Instant::now() > limit {
-                return Ok(());
-            }
-            tokio::time::sleep(Duration::from_millis(200)).await;
-        }
-    }
-
-    fn customer(&self, number: u32) -> Result<Customer, Failure> {
+    fn customer(&self, number: u32) -> Customer {
         let behaviour = behaviour(number);
         let order = self.order(number, behaviour);
-        let reminder = TimerId::new("remind", order.id.as_str());
-        Ok(Customer {
+        Customer {
             pool: self.pool.clone(),
             gateway: Arc::clone(&self.gateway),
             behaviour,
-            thinking_time: THINKING_TIME_MAX * (1 + number % 10) / 10,
-            reminder: reminder.map_err(|error| anyhow::anyhow!("cannot name a reminder: {error}"))?,
+            delay: match behaviour {
+                Behaviour::Pay if number.is_multiple_of(4) => Delay::UntilReminder(self.reminded.clone()),
+                Behaviour::PayAtGateway if number % 3 == 1 => Delay::UntilClosed,
+                _ => Delay::Thinking(THINKING_TIME_MAX * (1 + number % 10) / 10),
+            },
             trades: if behaviour.has_trade() { trades(&order.id, number, behaviour) } else { Vec::new() },
             order,
-        })
+        }
     }
 
     fn order(&self, number: u32, behaviour: Behaviour) -> NewOrder {
@@ -119,4 +113,15 @@ impl OverdueShop {
             payment_timeout: Duration::from_secs(timeout_s(number, behaviour)),
         }
     }
+}
+
+/// Collects the IDs of the orders whose reminders arrive at the shop's own service, until the simulator stops.
+fn collect_reminders(gateway: &DemoGateway) -> watch::Receiver<HashSet<String>> {
+    let (mut events, (sender, reminded)) = (gateway.events(), watch::channel(HashSet::new()));
+    tokio::spawn(async move {
+        while let Some(event) = events.recv().await {
+            sender.send_modify(|ids| ids.extend(event["subject"].as_str().map(str::to_owned)));
+        }
+    });
+    reminded
 }

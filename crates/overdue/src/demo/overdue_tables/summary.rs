@@ -2,11 +2,11 @@
 
 use book::Audit;
 use gateway_sim::HookCounts;
-use shop::{Stock, Summary, TimerSummary};
+use shop::{Stock, Summary};
 
 use super::overdue_shop::match_orders;
 use crate::demo::gateway::LedgerCounts;
-use crate::demo::report::{audit_fault, audit_lines, exceptions, found, signed, verdict};
+use crate::demo::report::{audit_fault, audit_lines, exceptions, found, verdict};
 use crate::demo::visits::VisitCounts;
 
 /// Data that is collected at the end of the demo.
@@ -16,7 +16,8 @@ pub(super) struct Outcome {
     pub(super) ledger: LedgerCounts,
     pub(super) stock_before: Stock,
     pub(super) stock_after: Stock,
-    pub(super) timers: TimerSummary,
+    /// Number of orders that a late payment has revived.
+    pub(super) revived: i64,
     pub(super) hooks: HookCounts,
     pub(super) audit: Audit,
 }
@@ -24,7 +25,7 @@ pub(super) struct Outcome {
 impl Outcome {
     /// Formats a summary of at most twenty lines.
     pub(super) fn summary(&self) -> Vec<String> {
-        let Self { visits, orders, ledger, stock_before, stock_after, timers, hooks, audit } = self;
+        let Self { visits, orders, ledger, stock_before, stock_after, revived, hooks, audit } = self;
         let counts = orders.counts;
         let created = counts.pending + counts.paid + counts.cancelled + counts.closed;
         let (p50, p99) = (orders.lateness.p50.as_millis(), orders.lateness.p99.as_millis());
@@ -52,8 +53,12 @@ impl Outcome {
             orders.sold
         ));
         lines.push(format!(
-            "Reminders: {} sent a second before the deadline, {} received by webhook",
-            timers.fired, hooks.events
+            "Reminders: {} received by webhook before the deadline; {} customers paid after theirs",
+            hooks.events, visits.paid_after_reminder
+        ));
+        lines.push(format!(
+            "Late payments: {} customers paid after the close; {revived} of their orders were revived",
+            visits.paid_late
         ));
         lines.extend(audit_lines(audit));
         lines
@@ -61,17 +66,13 @@ impl Outcome {
 
     /// Returns a sentence for each fault.
     pub(super) fn faults(&self) -> Vec<String> {
-        let Self { orders, ledger, timers, hooks, audit, .. } = self;
+        let Self { visits, orders, ledger, revived, hooks, audit, .. } = self;
         found([
             (orders.counts.pending > 0, format!("{} orders are still pending", orders.counts.pending)),
             (!self.is_money_exact(), format!("the gateways' ledger does not match the paid orders: {ledger:?}")),
             (!self.is_stock_exact(), "the stock does not match the orders".to_owned()),
-            (timers.armed > 0, format!("{} timers are still armed", timers.armed)),
-            // More reminders may have arrived than fired, because a previous demo may have left some.
-            (
-                signed(hooks.events) < timers.fired || hooks.refused > 0,
-                format!("{} reminders fired, {} arrived, {} were refused", timers.fired, hooks.events, hooks.refused),
-            ),
+            (*revived != visits.paid_late, format!("{} late payments revived {revived} orders", visits.paid_late)),
+            (hooks.refused > 0, format!("{} reminders had a wrong signature", hooks.refused)),
             audit_fault(audit),
         ])
     }
@@ -108,7 +109,7 @@ mod tests {
             ledger: LedgerCounts { paid: 1, refunded: 1, open: 0, refunds: 1 },
             stock_before: Stock { available: 20, reserved: 0 },
             stock_after: Stock { available: 15, reserved: 0 },
-            timers: TimerSummary { fired: 7, ..TimerSummary::default() },
+            revived: 0,
             hooks: HookCounts { received: 7, events: 7, refused: 0 },
             audit: Audit {
                 clean: true,
@@ -135,8 +136,8 @@ mod tests {
             ("ledger", |outcome| outcome.ledger.open = 1),
             ("ledger", |outcome| outcome.ledger.refunded = 0),
             ("stock", |outcome| outcome.stock_after.available = 14),
-            ("timers", |outcome| outcome.timers.armed = 1),
-            ("reminders", |outcome| outcome.hooks.events = 6),
+            ("late payments", |outcome| outcome.visits.paid_late = 1),
+            ("reminders", |outcome| outcome.hooks.refused = 1),
             ("audit", |outcome| outcome.audit.clean = false),
         ];
         report::tests::each_fault_is_named(faultless, Outcome::faults, &cases);

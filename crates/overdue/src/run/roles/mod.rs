@@ -13,7 +13,9 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use ::webhook::EndpointStates;
+use ::worker::send_reminders;
 use anyhow::anyhow;
+use book::{Mode, Reminders};
 use database::{Client, Purpose};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::{AbortOnDropHandle, TaskTracker};
@@ -25,10 +27,10 @@ use super::context::{Context, Served};
 use super::heartbeat::{HeartbeatSource, HeartbeatWriter};
 use super::http::{self, Pages};
 use super::metrics::RoleMetrics;
-use super::mode;
 use super::requirements::BrokerRequirements;
 use super::server_wait::retry_during_outage;
 use super::tasks::{BrokerTasks, Tasks};
+use super::{late_payments, mode};
 use crate::failure::{Failure, Kind};
 use crate::servers;
 use crate::settings::{HttpSettings, LaneSettings, Role, RoleSettings};
@@ -75,6 +77,11 @@ impl Roles {
         if context.settles() {
             tasks.spawn(warn_of_flaws(servers::client(&settings.database, 1, Purpose::Settle)?));
             tasks.spawn(accounts::follow(vitals.clone(), context.gateways.clone(), shutdown.clone()));
+            tasks.spawn_fallible(late_payments::follow(vitals.clone(), settings.late_payments, shutdown.clone()));
+        }
+        if let (Mode::Closing, Some(Books { client, orders, .. })) = (context.mode(), books.clone()) {
+            let (times, gateways) = (settings.reminders.times()?, context.gateways.clone());
+            tasks.spawn(send_reminders(Reminders::new(client), times, orders, gateways, shutdown.clone()));
         }
         let is_checked = context.is_broker_checked.clone();
         if let Some(requirements) = context.unchecked_broker.take() {

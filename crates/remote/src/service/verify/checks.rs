@@ -14,7 +14,7 @@ use super::together::{
 /// Name, rule, required feature and function of a check.
 type Entry = (&'static str, &'static str, &'static str, fn(&Probes) -> BoxFuture<'_, Result<(), String>>);
 
-pub(super) const ALL: [Entry; 29] = [
+pub(super) const ALL: [Entry; 31] = [
     ("malformed", "a body that is not JSON is rejected with 400 or 422", "", |probes| Box::pin(malformed(probes))),
     ("unknown_fields", "unknown fields are ignored", "", |probes| Box::pin(unknown_fields(probes))),
     ("unknown_order", "an order that does not exist is `unknown`, whatever its ID", "", |probes| {
@@ -69,6 +69,12 @@ pub(super) const ALL: [Entry; 29] = [
         "probe",
         |probes| Box::pin(close_then_pay(probes)),
     ),
+    ("revive", "a payment with `revive` makes a closed order paid, and takes its stock once", "revive", |probes| {
+        Box::pin(revive(probes))
+    }),
+    ("late_stays_late", "a payment that was `late` stays so, also with `revive`", "revive", |probes| {
+        Box::pin(late_stays_late(probes))
+    }),
     ("revision", "the revision differs after each change", "probe", |probes| Box::pin(revision(probes))),
     (
         "payment_begun",
@@ -286,6 +292,32 @@ async fn close_then_pay(probes: &Probes) -> Result<(), String> {
     }
     is("status", &probes.reload(&probe).await?.status, &["closed"])?;
     came_back(before, probes.stock().await?, 0)
+}
+
+async fn revive(probes: &Probes) -> Result<(), String> {
+    let probe = one(probes, "revive").await?;
+    probes.settle(&[close(&probe)]).await?;
+    let (available, reserved) = probes.stock().await?;
+    for _ in 0..2 {
+        is("outcome", &probes.settle(&[reviving(pay(&probe, &probe.id))]).await?[0], &["done"])?;
+    }
+    is("outcome of another payment", &probes.settle(&[reviving(pay(&probe, "another"))]).await?[0], &["twice"])?;
+    is("status", &probes.reload(&probe).await?.status, &["paid"])?;
+    came_back((available - 1, reserved), probes.stock().await?, 0)
+}
+
+/// Overdue refunds a payment after the first `late`, which another of its processes may not know yet.
+async fn late_stays_late(probes: &Probes) -> Result<(), String> {
+    let probe = one(probes, "late-stays-late").await?;
+    probes.settle(&[close(&probe)]).await?;
+    is("outcome", &probes.settle(&[pay(&probe, &probe.id)]).await?[0], &["late"])?;
+    is("outcome with `revive`", &probes.settle(&[reviving(pay(&probe, &probe.id))]).await?[0], &["late"])?;
+    is("status", &probes.reload(&probe).await?.status, &["closed"])
+}
+
+fn reviving(mut payment: Value) -> Value {
+    payment["revive"] = json!(true);
+    payment
 }
 
 /// Many shops store a payment in a row of its own. If the order itself does not change, a close does not notice the

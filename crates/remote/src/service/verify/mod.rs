@@ -56,7 +56,7 @@ pub async fn verify(settings: &ShopServiceSettings, environment: &Environment) -
     for (name, rule, needs, check) in checks::ALL {
         let verdict = if !is_described {
             Verdict::Skipped("correct `describe` first".to_owned())
-        } else if needs == "overdue" && offers(needs) && !offers("probe") {
+        } else if matches!(needs, "overdue" | "revive") && offers(needs) && !offers("probe") {
             Verdict::Skipped(
                 "the check needs orders of its own, but the service does not offer the feature `probe`".to_owned(),
             )

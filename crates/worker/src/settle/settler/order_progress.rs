@@ -116,7 +116,7 @@ impl<'a> OrderProgress<'a> {
 /// Returns `None` if the order must be loaded again.
 fn outcome_of_payment(outcome: PaymentOutcome) -> Option<Outcome> {
     match outcome {
-        PaymentOutcome::Paid => Some(Outcome::Paid),
+        PaymentOutcome::Paid | PaymentOutcome::Revived => Some(Outcome::Paid),
         PaymentOutcome::AlreadyRecorded => Some(Outcome::Unchanged),
         PaymentOutcome::Late | PaymentOutcome::Duplicate | PaymentOutcome::Disputed => Some(Outcome::LatePayment),
         PaymentOutcome::Shared => {

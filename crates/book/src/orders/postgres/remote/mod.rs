@@ -22,7 +22,7 @@ pub use self::shop_search::{PendingOrder, SearchState, ShopOutage, ShopSearch};
 use self::upsert_columns::{ORDERS_MAX, UPSERT, UpsertColumns};
 use super::PostgresBook;
 use super::settle::{REFUNDED_OR_SHARED, close};
-use crate::sql::{is_connection_error, query_rows};
+use crate::sql::{is_connection_error, query_rows, query_value};
 use crate::{Actor, BookError, BookResult, CloseRequest, ClosedOrder, OrderBook as _, Payment};
 
 /// Table of the rows about remote orders.
@@ -68,6 +68,19 @@ impl RemoteOrderTable {
         let held: HashSet<&str> = rows.iter().map(|row| row.try_get(0)).collect::<Result<_, _>>()?;
         ids.retain(|id| !held.contains(id.as_str()));
         Ok(ids)
+    }
+
+    /// Returns the orders that these payments may revive if the timeout has closed them. Pending ones count, because
+    /// they may close before the payment reaches the shop.
+    ///
+    /// # Errors
+    /// [`BookError`] if the rows cannot be read.
+    pub async fn accepting_late(&self, payments: &[Payment]) -> Result<HashSet<OrderId>, BookError> {
+        let ids: Vec<&str> = payments.iter().map(|payment| payment.id.as_str()).collect();
+        let paid_at: Vec<Option<OffsetDateTime>> = payments.iter().map(|payment| payment.receipt.paid_at).collect();
+        let find = "select overdue_accepts_late($1, $2)";
+        let accepting: Vec<String> = query_value(&self.book.client, find, &[&ids, &paid_at]).await?;
+        Ok(accepting.iter().filter_map(|id| OrderId::new(id).ok()).collect())
     }
 
     /// Inserts and updates rows as the shop's service reports the orders. Existing rows keep their status, which

@@ -1,7 +1,9 @@
 -- Writes the log, requests refunds, and makes the events of payments. Part of `PAY` in pay.rs.
 logged as (
     insert into order_log (order_id, from_status, to_status, reason, actor, idempotency_key, at)
-    select id, 'pending', 'paid', 'paid at the gateway', $10, key, now from settled
+    select id, case status when 'revived' then 'closed' else 'pending' end, 'paid',
+           case status when 'revived' then 'revived by a late payment at the gateway' else 'paid at the gateway' end, $10, key, now
+    from settled
 ),
 recorded as (
     insert into idempotency_keys (key, order_id, outcome, created_at)
@@ -28,15 +30,16 @@ decided as (
     from judged j
     where j.verdict = 'already' and not j.is_refunded and j.transaction_id = coalesce(j.order_transaction_id, j.transaction_id) and j.status = 'paid'
       and r.order_id = j.id and r.state = 'needs_person' and r.refund_no like 'disputed-overdue-%' and r.transaction_id <> j.transaction_id
-      and r.problem not like 'it was made before the order was created%'
+      and r.problem not like 'it was made before %'
       and not exists (select from payments p
                       where p.order_id = r.order_id and p.gateway = r.gateway and p.trade_no = r.trade_no and p.combined offset 0)
     returning r.order_id, r.refund_no, r.gateway, r.transaction_id, r.amount_minor, r.currency, r.reason, r.updated_at as created_at
 ),
 -- Events name the gateway without an account that was replaced.
 events as (
-    select e.*
-    from settled p,
+    select e.order_id, e.due_at, e.traceparent, e.event, e.event_id,
+           (e.data::jsonb || jsonb_build_object('items', i.items::jsonb, 'revived', p.is_revived))::json as data
+    from settled p, overdue_items(p.id) i,
          overdue_event('order.paid', p.id, p.key, p.now, $11::text, p.amount_minor, p.currency,
              fact_at => p.paid_at, transaction_id => p.transaction_id, gateway => split_part(p.gateway, '@', 1), actor => $10::text) e
     union all

@@ -57,6 +57,7 @@ pub(crate) fn reply(Locked { rows, held, time }: Locked) -> BookResult<PaymentOu
     for row in &rows {
         let outcome = match row.try_get("outcome")? {
             "paid" => PaymentOutcome::Paid,
+            "revived" => PaymentOutcome::Revived,
             "late" => PaymentOutcome::Late,
             "already" => PaymentOutcome::AlreadyRecorded,
             "twice" => PaymentOutcome::Duplicate,

@@ -9,7 +9,9 @@ for_a_person as (
                 else 'there is another payment of the order' end,
            'needs_person',
            case verdict when 'shared' then 'it is on record for the order ' || other_order
-                when 'older' then 'it was made before the order was created, so it may pay an order of the same number in another system'
+                when 'older' then case when is_older_than_order
+                    then 'it was made before the order was created, so it may pay an order of the same number in another system'
+                    else 'it was made before the time of the oldest records that are kept, so it may be settled already' end
                 else coalesce('the other payment is ' || coalesce(order_transaction_id, kept),
                               'the order was marked as paid without a transaction ID, so this may be its only payment') end
     from judged
@@ -21,7 +23,7 @@ noted as (
     select id, gateway, trade_no, 'paid', transaction_id, paid_at, combined from judged
     where verdict not in ('shared', 'returned') and not is_counted
       -- A payment that has not paid its order is refunded when the order ends.
-      and (verdict <> 'due' or id in (select id from settled))
+      and (verdict not in ('due', 'revived') or id in (select id from settled))
     on conflict (order_id, gateway, trade_no) do update
     set state = 'paid', transaction_id = excluded.transaction_id, paid_at = excluded.paid_at, combined = excluded.combined
     where payments.state <> 'paid'
@@ -49,9 +51,10 @@ select null as id, null as outcome, now from clock where not agrees
 union all
 select judged.id,
        case
+           when settled.is_revived then 'revived'
            when settled.id is not null then 'paid'
            when late.order_id is not null then judged.verdict
-           when judged.verdict = 'due' then 'unchanged'
+           when judged.verdict in ('due', 'revived') then 'unchanged'
            when judged.verdict in ('late', 'twice') then 'already'
            when judged.verdict = 'older' then 'disputed'
            else judged.verdict

@@ -1,3 +1,4 @@
+mod prune;
 mod search;
 mod tidy;
 
@@ -12,15 +13,20 @@ use crate::run::context::Context;
 use crate::run::tasks::Tasks;
 
 /// Starts the role that closes overdue orders, and fires timers, whose message was lost. It also finds the orders in tables
-/// of the shop, and those of a watch. The returned task settles stock and deletes old rows over the client `tidy`,
-/// until it is dropped.
+/// of the shop, and those of a watch, and deletes old orders. The returned task settles stock and deletes other old rows
+/// over the client `tidy`, until it is dropped.
 pub(super) fn start(context: &Context<'_>, books: &Books, tidy: Client, tasks: &mut Tasks) -> AbortOnDropHandle<()> {
     let Books { client, mut orders, timers } = books.clone();
     if context.mode() == Mode::Watching {
         orders = orders.through(context.book(&client, WatchingBook::new));
     }
     let (settings, gateways, shutdown) = (context.settings.sweep(), &context.gateways, context.shutdown.clone());
-    let search = search::run(context.orders.clone(), client.clone(), gateways.metrics(), context.mode());
+    let remind_before = context.settings.reminders.times().ok().and_then(|times| times.longest());
+    let search = search::run(context.orders.clone(), client.clone(), gateways.metrics(), context.mode(), remind_before);
+    if let (Mode::Closing, Some(keep)) = (context.mode(), context.settings.retention.keep_orders) {
+        let pruning = shutdown.clone().run_until_cancelled_owned(prune::run(tidy.clone(), keep.0, gateways.metrics()));
+        tasks.spawn(async move { pruning.await.unwrap_or_default() });
+    }
     tasks.spawn(async move { shutdown.run_until_cancelled(search).await.unwrap_or_default() });
     tasks.spawn(Sweep::new(orders, timers, client, gateways, settings, context.shutdown.clone()).run());
     tidy::start(tidy, gateways.metrics(), context.mode())

@@ -1,4 +1,4 @@
-//! Searches for orders that the leader of the sweep makes: in tables of the shop, for a watch, and after its end.
+//! Searches for orders that the leader of the sweep makes: in tables of the shop, for reminders, for a watch, and after its end.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,7 +6,7 @@ use std::time::Duration;
 use book::{Mode, WatchLog};
 use database::Client;
 use futures_util::future::OptionFuture;
-use remote::OrderSearch;
+use remote::{OrderSearch, UpcomingOrders};
 use watch::Follower;
 use worker::WorkerMetrics;
 
@@ -16,7 +16,14 @@ use crate::order_location::OrderLocation;
 const RETRY_EVERY: Duration = Duration::from_secs(1);
 
 /// Runs the searches that this deployment needs. `metrics` show whether this process leads the sweep.
-pub(super) async fn run(orders: OrderLocation, client: Client, metrics: WorkerMetrics, mode: Mode) {
+/// `remind_before` is the time of the first reminder.
+pub(super) async fn run(
+    orders: OrderLocation,
+    client: Client,
+    metrics: WorkerMetrics,
+    mode: Mode,
+    remind_before: Option<Duration>,
+) {
     let period = loop {
         match book::watch_period(&client).await {
             Ok(period) => break period,
@@ -34,10 +41,17 @@ pub(super) async fn run(orders: OrderLocation, client: Client, metrics: WorkerMe
         }
         OrderLocation::Database | OrderLocation::ShopService(_) => None,
     };
+    let upcoming = match (&orders, mode, remind_before) {
+        (OrderLocation::ShopService(service), Mode::Closing, Some(time)) => {
+            Some(Box::pin(UpcomingOrders::new(Arc::clone(service), &client, time).run(is_leader.clone())))
+        }
+        _ => None,
+    };
     let follower = Follower::new(orders.reader(&client), search.is_some(), is_leader);
     let search = search.map(|search| match period.as_ref().filter(|_| mode == Mode::Watching) {
         Some(period) => search.watching(WatchLog::new(client.clone()), period.first_deadline()).run(),
         None => search.run(),
     });
-    tokio::join!(OptionFuture::from(search), OptionFuture::from(period.map(|period| Box::pin(follower.run(period)))));
+    let following = period.map(|period| Box::pin(follower.run(period)));
+    tokio::join!(OptionFuture::from(search), OptionFuture::from(following), OptionFuture::from(upcoming));
 }

@@ -1,0 +1,143 @@
+//! Deletion of orders that were settled long ago, with their records. The SQL function `overdue_prunable` decides which
+//! orders may go, and `overdue_prune` handles one page of a table.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use database::Client;
+use serde::Serialize;
+use time::OffsetDateTime;
+use tokio_postgres::Row;
+
+use crate::BookError;
+use crate::sql::{DatabaseClock, query_rows, query_value};
+
+/// Run through all tables with records of orders, one page at a time.
+pub struct Pruning {
+    client: Client,
+    is_dry_run: bool,
+    /// Tables and partitions that are left, the next one last.
+    parts: Vec<String>,
+    /// Last key of the page before.
+    after: String,
+    report: PruneReport,
+}
+
+/// Rows that a run has deleted, or that a dry run has counted.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct PruneReport {
+    /// Time before which the orders have ended.
+    #[serde(with = "time::serde::rfc3339")]
+    pub ended_before: OffsetDateTime,
+    /// Number of rows by table. Items go with their orders, and are not counted.
+    pub rows: BTreeMap<String, u64>,
+    /// Number of orders that stay, because foreign keys of other tables refer to them.
+    pub referenced: u64,
+}
+
+/// Selects the tables, or their partitions, in the order of the run. A view has none.
+const PARTS: &str = "
+    select t.name, coalesce(p.relid, c.oid::regclass)::text as part
+    from unnest('{orders, order_log, payments, refunds, order_options, idempotency_keys}'::text[])
+        with ordinality as t (name, place)
+    join pg_class c on c.oid = to_regclass(t.name) and c.relkind in ('r', 'p')
+    left join pg_partition_tree(c.oid) p on p.isleaf
+    where c.relkind = 'r' or p.isleaf
+    order by t.place, p.relid";
+
+/// Selects true if many orders are past their deadline or about to be, as in a flash sale.
+const IS_BUSY: &str = "
+    select count(*) = 1000 from (
+        select from orders
+        where status = 'pending'
+          and payment_deadline between statement_timestamp() - interval '1 minute' and statement_timestamp()
+        limit 1000) due";
+
+/// Pause after a page, as a multiple of the time that it took.
+const REST_FACTOR: u32 = 9;
+
+/// Pause while many orders are due, and before another attempt.
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// Attempts for a page with a row that another transaction holds.
+const ATTEMPTS_MAX: u32 = 5;
+
+impl Pruning {
+    /// Begins a run for orders that ended longer ago than `keep`, which must be a day or more.
+    ///
+    /// # Errors
+    /// [`BookError`] if the database cannot be queried, or if the clocks differ: by a wrong one, any order could be old.
+    pub async fn begin(client: &Client, keep: Duration, is_dry_run: bool) -> Result<Self, BookError> {
+        let ended_before = DatabaseClock::default().query(client).await?.now() - keep;
+        let (mut parts, mut rows) = (Vec::new(), BTreeMap::new());
+        for row in query_rows(client, PARTS, &[]).await?.iter().rev() {
+            parts.push(row.try_get("part")?);
+            rows.insert(row.try_get("name")?, 0);
+        }
+        let report = PruneReport { ended_before, rows, referenced: 0 };
+        Ok(Self { client: client.clone(), is_dry_run, parts, after: String::new(), report })
+    }
+
+    /// Handles the next page. Returns the number of its rows that were deleted or counted, or `None` at the end of the
+    /// run. Deleting uses a tenth of the time, and waits while many orders are due.
+    ///
+    /// # Errors
+    /// [`BookError`] if the page cannot be handled.
+    pub async fn next_page(&mut self) -> Result<Option<u64>, BookError> {
+        let Some(part) = self.parts.last() else { return Ok(None) };
+        while !self.is_dry_run && query_value(&self.client, IS_BUSY, &[]).await? {
+            tokio::time::sleep(PAUSE).await;
+        }
+        let (row, took) = self.prune(part).await?;
+        match row.try_get("last")? {
+            Some(last) => self.after = last,
+            None => (_, self.after) = (self.parts.pop(), String::new()),
+        }
+        self.report.referenced += row.try_get::<_, i64>("referenced")?.unsigned_abs();
+        let counts: Vec<BTreeMap<String, u64>> = serde_json::from_str(row.try_get("deleted")?)
+            .map_err(|error| BookError::Refused(format!("overdue_prune has returned invalid counts: {error}")))?;
+        let mut rows = 0;
+        for (table, count) in counts.into_iter().flatten() {
+            if let Some(total) = self.report.rows.get_mut(&table) {
+                (*total, rows) = (*total + count, rows + count);
+            }
+        }
+        if !self.is_dry_run {
+            tokio::time::sleep(took * REST_FACTOR).await;
+        }
+        Ok(Some(rows))
+    }
+
+    /// Returns what the run has done so far.
+    #[must_use]
+    pub fn report(&self) -> &PruneReport {
+        &self.report
+    }
+
+    async fn prune(&self, part: &str) -> Result<(Row, Duration), BookError> {
+        let prune = "select last, deleted::text, referenced from overdue_prune($1::text::regclass, $2, $3, $4)";
+        let mut attempt = 1;
+        loop {
+            let (begun, before) = (Instant::now(), self.report.ended_before);
+            match query_rows(&self.client, prune, &[&part, &self.after, &before, &self.is_dry_run]).await {
+                Err(BookError::Slow(_) | BookError::Busy(_)) if attempt < ATTEMPTS_MAX => attempt += 1,
+                rows => return Ok((rows?.swap_remove(0), begun.elapsed())),
+            }
+            tokio::time::sleep(PAUSE).await;
+        }
+    }
+}
+
+/// Returns true if the database has at least this many settled orders, and none was deleted within a week. With a view
+/// in place of `orders`, those count that Overdue has settled.
+///
+/// # Errors
+/// [`BookError`] if the database cannot be queried.
+pub async fn keeps_settled_orders(client: &Client, count: i64) -> Result<bool, BookError> {
+    let keeps = "select case
+        when exists (select from order_policy where pruned_at > statement_timestamp() - interval '7 days') then false
+        when (select relkind in ('r', 'p') from pg_class where oid = 'orders'::regclass)
+            then (select count(*) from (select from orders where status <> 'pending' limit $1) settled) = $1
+        else (select count(*) from (select from idempotency_keys limit $1) settled) = $1 end";
+    query_value(client, keeps, &[&count]).await
+}

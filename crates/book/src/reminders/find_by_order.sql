@@ -1,0 +1,53 @@
+-- Adds the reminders that orders have as a setting of their own, if they are due soon. Returns the number of orders that it
+-- has looked at.
+--
+-- $1: seconds by which the search runs ahead.
+-- $2: maximum number of orders.
+with due as materialized (
+    -- The default collation lets PostgreSQL use whatever index the shop's own table of orders has.
+    select order_id collate "default" as id, remind_before, created_at, next_look_at
+    from order_options
+    where next_look_at <= statement_timestamp() and remind_before <> '{}'
+    order by next_look_at
+    limit $2
+),
+-- A change of the deadline also changes next_look_at. So a row that is unchanged under its lock belongs to the deadline
+-- that this statement reads.
+locked as materialized (
+    select due.*
+    from due
+    join order_options x on x.order_id = due.id
+    where (x.next_look_at = due.next_look_at) is true
+    for no key update of x skip locked
+),
+found as materialized (
+    select locked.*, o.id is null as has_no_order, o.status::text = 'pending' as is_pending,
+           least(o.payment_deadline, '9000-01-01Z') as deadline,
+           array(select distinct extract(epoch from before)::int from unnest(remind_before) before) as before_s,
+           statement_timestamp() + $1 * interval '1 second' as soon
+    from locked
+    left join orders o on o.id = locked.id
+),
+added as (
+    insert into reminders (payment_deadline, order_id, before_s, next_attempt_at)
+    select deadline, id, s, deadline - s * interval '1 second'
+    from found, unnest(before_s) s
+    where is_pending and deadline > statement_timestamp() and deadline - s * interval '1 second' <= soon
+    on conflict do nothing
+),
+planned as (
+    update order_options x
+    set next_look_at = case
+        -- Orders in a shop's tables are found a moment after their creation.
+        when has_no_order and found.created_at > statement_timestamp() - interval '1 day' then soon + (statement_timestamp() - found.created_at) / 10
+        when is_pending then least(
+            (select min(deadline - s * interval '1 second') from unnest(before_s) s where deadline - s * interval '1 second' > soon)
+                - $1 * interval '1 second',
+            -- A view has no trigger that reports a new deadline, so it is read the more often, the nearer the deadline is.
+            case when (select relkind not in ('r', 'p') from pg_class where oid = 'orders'::regclass)
+                then soon + least(greatest(deadline - statement_timestamp(), statement_timestamp() - deadline) / 10, '1 hour') end)
+    end
+    from found
+    where x.order_id = found.id
+)
+select count(*) from locked

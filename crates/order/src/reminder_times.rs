@@ -1,0 +1,66 @@
+use std::time::Duration;
+
+/// Times before the deadline at which an unpaid order gets a reminder. The default is none.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ReminderTimes(Vec<i32>);
+
+/// Error for invalid [`ReminderTimes`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum BadReminderTimes {
+    /// There are more than eight different times.
+    #[error("an order can have at most {TIMES_MAX} reminders")]
+    TooMany,
+    /// A time is too short, too long, or has a fraction of a second.
+    #[error("a reminder comes a whole number of seconds before the deadline, from one second to ten years")]
+    OutOfRange,
+}
+
+/// Limits, as the table `order_options` has them.
+const TIMES_MAX: usize = 8;
+const SECONDS_MAX: i32 = 3653 * 24 * 3600;
+
+impl ReminderTimes {
+    /// Returns these times, each once.
+    ///
+    /// # Errors
+    /// [`BadReminderTimes`] names the limit that they exceed.
+    pub fn new(times: impl IntoIterator<Item = Duration>) -> Result<Self, BadReminderTimes> {
+        let whole = |time: Duration| {
+            let seconds = i32::try_from(time.as_secs()).ok().filter(|seconds| (1..=SECONDS_MAX).contains(seconds));
+            seconds.filter(|_| time.subsec_nanos() == 0).ok_or(BadReminderTimes::OutOfRange)
+        };
+        let mut seconds = times.into_iter().map(whole).collect::<Result<Vec<i32>, _>>()?;
+        seconds.sort_unstable();
+        seconds.dedup();
+        if seconds.len() > TIMES_MAX { Err(BadReminderTimes::TooMany) } else { Ok(Self(seconds)) }
+    }
+
+    /// Returns the times in seconds, beginning with the one nearest to the deadline.
+    #[must_use]
+    pub fn seconds(&self) -> &[i32] {
+        &self.0
+    }
+
+    /// Returns the time of the first reminder, which is the longest.
+    #[must_use]
+    pub fn longest(&self) -> Option<Duration> {
+        self.0.last().map(|seconds| Duration::from_secs(seconds.unsigned_abs().into()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn times_are_sorted_and_limited() {
+        let of = |milliseconds: &[u64]| ReminderTimes::new(milliseconds.iter().copied().map(Duration::from_millis));
+        assert_eq!(of(&[600_000, 1_000, 600_000]).unwrap().seconds(), [1, 600]);
+        for wrong in [0, 500, 1_500, 3654 * 86_400_000, u64::MAX] {
+            assert_eq!(of(&[wrong]), Err(BadReminderTimes::OutOfRange), "{wrong}");
+        }
+        let nine: Vec<u64> = (1..=9).map(|seconds| seconds * 1000).collect();
+        assert!(of(&nine[..8]).is_ok());
+        assert_eq!(of(&nine), Err(BadReminderTimes::TooMany));
+    }
+}

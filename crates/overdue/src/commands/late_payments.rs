@@ -1,0 +1,38 @@
+use book::{LatePaymentRule, RuleOrigin};
+use order::LatePayments;
+
+use super::migrated_client::migrated_client;
+use crate::failure::Failure;
+use crate::order_location::check_late_payments;
+use crate::output::print;
+use crate::settings::{DatabaseSettings, HumanDuration, LatePaymentSettings, grace};
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    #[command(flatten)]
+    database: DatabaseSettings,
+    /// New treatment of late payments; default: unchanged
+    #[arg(value_name = "refund|accept")]
+    treatment: Option<LatePayments>,
+    /// New time after the close within which a payment must be made to be accepted; default: unchanged
+    #[arg(long, value_parser = grace, value_name = "DURATION")]
+    within: Option<HumanDuration>,
+}
+
+pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
+    let client = migrated_client(&args.database, 1).await?;
+    let (before, _) = LatePaymentRule::registered(&client).await?;
+    let rule = LatePaymentRule {
+        treatment: args.treatment.unwrap_or(before.treatment),
+        within: args.within.map_or(before.within, |within| within.0),
+    };
+    if rule != before {
+        if let Some(location) = book::registered_order_location(&client).await? {
+            check_late_payments(&location, rule.treatment)?;
+        }
+        rule.register(&client, RuleOrigin::Command).await?;
+        print("The new rule applies to all processes now. Give them these settings before their next start:");
+    }
+    print(LatePaymentSettings::of(rule));
+    Ok(())
+}

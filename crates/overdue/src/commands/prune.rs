@@ -1,0 +1,49 @@
+use book::{Mode, PruneReport, Pruning, WATCHING};
+use order::Deadline;
+
+use super::migrated_client::migrated_client;
+use crate::failure::Failure;
+use crate::output::{print, print_json};
+use crate::settings::{DatabaseSettings, RetentionSettings};
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    #[command(flatten)]
+    database: DatabaseSettings,
+    #[command(flatten)]
+    retention: RetentionSettings,
+    /// Only count the rows, and delete none
+    #[arg(long)]
+    dry_run: bool,
+    /// Output as JSON
+    #[arg(long)]
+    json: bool,
+}
+
+pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
+    let missing = || Failure::settings("set --keep-orders (OVERDUE_KEEP_ORDERS), for example to 90days".to_owned());
+    let keep = args.retention.keep_orders.ok_or_else(missing)?;
+    let client = migrated_client(&args.database, 1).await?;
+    if !args.dry_run && Mode::of(&client).await? == Mode::Watching {
+        return Err(Failure::negative(WATCHING.to_owned()));
+    }
+    let mut pruning = Pruning::begin(&client, keep.0, args.dry_run).await?;
+    while pruning.next_page().await?.is_some() {}
+    if args.json {
+        return Ok(print_json(pruning.report())?);
+    }
+    let PruneReport { ended_before, rows, referenced } = pruning.report();
+    let verb = if args.dry_run { "Would delete" } else { "Deleted" };
+    let ended_before = Deadline::at(ended_before.truncate_to_second());
+    print(format_args!("{verb} these rows of orders that ended before {ended_before}:"));
+    for (table, count) in rows {
+        print(format_args!("{count:>10} {table}"));
+    }
+    if !rows.contains_key("orders") {
+        print("`orders` is a view, so the shop's own orders and items stay.");
+    }
+    if *referenced > 0 {
+        print(format_args!("{referenced} orders stay, because foreign keys of other tables refer to them."));
+    }
+    Ok(())
+}

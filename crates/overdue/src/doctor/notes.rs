@@ -1,0 +1,35 @@
+//! Facts about a deployment that its operator should know, and that are no faults.
+
+use book::{LatePaymentRule, Mode};
+use database::Client;
+
+use super::finding::Finding;
+use crate::settings::{LatePaymentSettings, RetentionSettings};
+
+/// Number of settled orders from which their retention is mentioned.
+const MANY_ORDERS: i64 = 1_000_000;
+
+/// Returns the notes about a database. The findings name a database that cannot be queried.
+pub(super) async fn of_deployment(
+    client: &Client,
+    late_payments: LatePaymentSettings,
+    retention: RetentionSettings,
+) -> Vec<Finding> {
+    let mut notes = Vec::new();
+    if Mode::of(client).await == Ok(Mode::Watching) {
+        notes.push(Finding::new("deployment", "only watches, and closes no order", "see `overdue watch`"));
+    }
+    if let Ok((registered, _)) = LatePaymentRule::registered(client).await
+        && registered != late_payments.rule()
+    {
+        let problem = format!("follow {}, not {late_payments}", LatePaymentSettings::of(registered));
+        let advice = "a process with these settings starts only if no other runs, and then changes the rule";
+        notes.push(Finding::new("late payments", problem, advice));
+    }
+    if retention.keep_orders.is_none() && book::keeps_settled_orders(client, MANY_ORDERS).await == Ok(true) {
+        let advice =
+            "set OVERDUE_KEEP_ORDERS for the sweep; `overdue prune --dry-run --keep-orders 90days` counts first";
+        notes.push(Finding::new("orders", "a million or more are settled, and are kept for ever", advice));
+    }
+    notes
+}

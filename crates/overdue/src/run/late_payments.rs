@@ -1,0 +1,68 @@
+//! Agreement of all processes that settle orders on the rule for late payments. A process that starts alone registers
+//! its own.
+
+use std::time::Duration;
+
+use book::{LatePaymentRule, ProcessRow, RuleOrigin, SILENT_AFTER};
+use database::Client;
+use tokio_util::sync::CancellationToken;
+
+use super::other_processes::conflicting_process;
+use crate::failure::Failure;
+use crate::settings::{LatePaymentSettings, Role};
+
+/// Time between two comparisons of a running process with the deployment.
+const COMPARE_EVERY: Duration = Duration::from_secs(5);
+
+/// Registers the rule of this process. Fails if processes run with another one.
+pub(super) async fn agree(client: &Client, settings: LatePaymentSettings) -> Result<(), Failure> {
+    let settles = |process: &ProcessRow| {
+        Role::SETTLING.iter().any(|role| process.heartbeat.roles.iter().any(|name| name == role.name()))
+    };
+    let differs = || async { Ok(LatePaymentRule::registered(client).await?.0 != settings.rule()) };
+    let other = conflicting_process(client, SILENT_AFTER, settles, differs).await?;
+    let (registered, _) = LatePaymentRule::registered(client).await?;
+    match other {
+        _ if registered == settings.rule() => Ok(()),
+        Some(other) => Err(conflict(settings, &other, registered)),
+        None => {
+            settings.rule().register(client, RuleOrigin::Process).await?;
+            let before = LatePaymentSettings::of(registered);
+            tracing::warn!("the rule for late payments is now {settings}; it was {before}");
+            Ok(())
+        }
+    }
+}
+
+/// Fails as soon as another process has registered another rule, which happens if both start at the same time. A rule
+/// that an operator has set applies without a restart.
+pub(super) async fn follow(
+    client: Client,
+    settings: LatePaymentSettings,
+    shutdown: CancellationToken,
+) -> Result<(), Failure> {
+    let mut known = settings.rule();
+    while shutdown.run_until_cancelled(tokio::time::sleep(COMPARE_EVERY)).await.is_some() {
+        // Other tasks report a database that does not answer.
+        match shutdown.run_until_cancelled(LatePaymentRule::registered(&client)).await {
+            Some(Ok((rule, RuleOrigin::Process))) if rule != known => {
+                return Err(conflict(settings, "another process", rule));
+            }
+            Some(Ok((rule, RuleOrigin::Command))) if rule != known => {
+                known = rule;
+                let rule = LatePaymentSettings::of(rule);
+                tracing::warn!("an operator has changed the rule for late payments: start this process with {rule}");
+            }
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
+fn conflict(settings: LatePaymentSettings, other: &str, registered: LatePaymentRule) -> Failure {
+    Failure::settings(format!(
+        "this process has {settings}, but {other} runs with {}: use the same settings. To change them for all \
+         processes, run `overdue late-payments` with the new values first, or stop all processes",
+        LatePaymentSettings::of(registered)
+    ))
+}

@@ -1,0 +1,57 @@
+//! Deletion of settled orders after `OVERDUE_KEEP_ORDERS`, by the leader of the sweep.
+
+use std::time::{Duration, Instant};
+
+use book::{BookError, Pruning};
+use database::Client;
+use worker::WorkerMetrics;
+
+/// Time between two looks at whether this process leads.
+const LEAD_EVERY: Duration = Duration::from_secs(1);
+
+/// Limits of the pause between two runs, and the pause as a multiple of the time that a run took. Each run reads all
+/// orders.
+const PAUSE_MIN: Duration = Duration::from_mins(1);
+const PAUSE_MAX: Duration = Duration::from_hours(12);
+const REST_FACTOR: u32 = 20;
+
+/// Deletes old orders again and again. `metrics` show whether this process leads the sweep.
+pub(super) async fn run(client: Client, keep: Duration, metrics: WorkerMetrics) {
+    loop {
+        while metrics.sweep_leader.get() == 0 {
+            tokio::time::sleep(LEAD_EVERY).await;
+        }
+        let begun = Instant::now();
+        let pause = match prune(&client, keep, &metrics).await {
+            Ok(true) => (begun.elapsed() * REST_FACTOR).clamp(PAUSE_MIN, PAUSE_MAX),
+            Ok(false) => Duration::ZERO,
+            Err(error) => {
+                tracing::warn!(%error, "cannot delete old orders");
+                PAUSE_MIN
+            }
+        };
+        tokio::time::sleep(pause).await;
+    }
+}
+
+/// Returns false if this process has lost the lead before the end of the run.
+async fn prune(client: &Client, keep: Duration, metrics: &WorkerMetrics) -> Result<bool, BookError> {
+    let mut pruning = Pruning::begin(client, keep, false).await?;
+    while let Some(rows) = pruning.next_page().await? {
+        metrics.pruned.inc_by(rows);
+        if metrics.sweep_leader.get() == 0 {
+            return Ok(false);
+        }
+    }
+    let report = pruning.report();
+    if report.rows.values().any(|rows| *rows > 0) {
+        tracing::info!(rows = ?report.rows, ended_before = %report.ended_before, "deleted the records of old orders");
+    }
+    if report.referenced > 0 {
+        tracing::warn!(
+            orders = report.referenced,
+            "old orders stay, because foreign keys of other tables refer to them"
+        );
+    }
+    Ok(true)
+}

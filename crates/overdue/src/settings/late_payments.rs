@@ -1,0 +1,45 @@
+use std::time::Duration;
+
+use book::LatePaymentRule;
+use clap::Args;
+use order::LatePayments;
+
+use super::duration::{HumanDuration, positive};
+
+/// Settings for payments that arrive after the close.
+#[derive(Debug, Clone, Copy, Args)]
+pub(crate) struct LatePaymentSettings {
+    /// `refund` a payment whose order has closed, or `accept` it if the stock is still available. All processes need the
+    /// same value
+    #[arg(long, env = "OVERDUE_LATE_PAYMENTS", default_value_t = LatePaymentRule::default().treatment, value_name = "refund|accept")]
+    late_payments: LatePayments,
+    /// Time after the close within which a payment must be made to be accepted. All processes need the same value
+    #[arg(long, env = "OVERDUE_LATE_PAYMENTS_WITHIN", default_value_t = HumanDuration(LatePaymentRule::default().within), value_parser = grace, value_name = "DURATION")]
+    late_payments_within: HumanDuration,
+}
+
+impl LatePaymentSettings {
+    pub(crate) fn of(rule: LatePaymentRule) -> Self {
+        Self { late_payments: rule.treatment, late_payments_within: HumanDuration(rule.within) }
+    }
+
+    pub(crate) fn rule(self) -> LatePaymentRule {
+        LatePaymentRule { treatment: self.late_payments, within: self.late_payments_within.0 }
+    }
+}
+
+impl std::fmt::Display for LatePaymentSettings {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let (treatment, within) = (self.late_payments, self.late_payments_within.to_string().replace(' ', ""));
+        write!(f, "OVERDUE_LATE_PAYMENTS={treatment} OVERDUE_LATE_PAYMENTS_WITHIN={within}")
+    }
+}
+
+/// Parses the time within which late payments are accepted, to the millisecond, as the database returns it.
+pub(crate) fn grace(text: &str) -> Result<HumanDuration, String> {
+    let time = positive(text)?.0;
+    if time > Duration::from_hours(24 * 366) {
+        return Err("must not exceed a year, after which gateways do not refund".to_owned());
+    }
+    Ok(HumanDuration(Duration::new(time.as_secs(), time.subsec_millis() * 1_000_000)))
+}

@@ -1,0 +1,36 @@
+use clap::Args;
+use order::ReminderTimes;
+
+use super::duration::{HumanDuration, duration};
+use crate::failure::Failure;
+
+/// Settings of reminders.
+#[derive(Debug, Clone, Default, Args)]
+pub(crate) struct ReminderSettings {
+    /// Worker and sweep: times before the deadline at which an unpaid order gets the event order.expiring; default:
+    /// none
+    #[arg(long, env = "OVERDUE_REMIND_BEFORE", value_delimiter = ',', value_parser = reminder_time, value_name = "DURATION,...")]
+    pub(crate) remind_before: Vec<HumanDuration>,
+}
+
+impl ReminderSettings {
+    pub(crate) fn times(&self) -> Result<ReminderTimes, Failure> {
+        let times = ReminderTimes::new(self.remind_before.iter().map(|time| time.0));
+        times.map_err(|error| Failure::settings(format!("--remind-before (OVERDUE_REMIND_BEFORE): {error}")))
+    }
+}
+
+fn reminder_time(text: &str) -> Result<HumanDuration, String> {
+    let time = duration(text)?;
+    ReminderTimes::new([time.0]).map(|_| time).map_err(|error| error.to_string())
+}
+
+/// Parses the times of one order: `none`, or durations separated by commas.
+pub(crate) fn reminder_times(text: &str) -> Result<ReminderTimes, String> {
+    if text.trim().eq_ignore_ascii_case("none") {
+        return Ok(ReminderTimes::default());
+    }
+    let times = text.split(',').map(|part| duration(part).map(|time| time.0)).collect::<Result<Vec<_>, _>>();
+    let times = times.map_err(|error| format!("{error}; write `none`, or times such as `1h,10m`"))?;
+    ReminderTimes::new(times).map_err(|error| error.to_string())
+}

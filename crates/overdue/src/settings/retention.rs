@@ -1,0 +1,24 @@
+use std::time::Duration;
+
+use clap::Args;
+
+use super::duration::{HumanDuration, duration};
+
+/// Retention of settled orders.
+#[derive(Debug, Clone, Copy, Default, Args)]
+pub(crate) struct RetentionSettings {
+    /// Time after its end at which the sweep deletes a settled order with its log, payments and refunds, such as
+    /// `90days`; default: never
+    #[arg(long, env = "OVERDUE_KEEP_ORDERS", value_parser = retention, value_name = "DURATION")]
+    pub(crate) keep_orders: Option<HumanDuration>,
+}
+
+/// Gateways repeat notifications for a day. The minimum also catches `3m`, which means minutes.
+fn retention(text: &str) -> Result<HumanDuration, String> {
+    let advice = "write it like `90days`, `6months` or `2years`, or leave it unset to keep orders for ever";
+    let time = duration(text).map_err(|error| format!("{error}; {advice}"))?;
+    match (Duration::from_hours(24)..=Duration::from_hours(24 * 366 * 100)).contains(&time.0) {
+        true => Ok(time),
+        false => Err(format!("must be from a day to 100 years; {advice}")),
+    }
+}

@@ -1,0 +1,75 @@
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use book::{BookError, RemoteOrderTable, ShopSearch, load_apart};
+use database::Client;
+use order::{OrderId, OrderStatus};
+use time::OffsetDateTime;
+use trace::Throttle;
+
+use crate::{RemoteBook, ShopService};
+
+/// `UpcomingOrders` records the orders of a shop's service before their reminders are due. Without it, Overdue first
+/// sees an order at its deadline.
+pub struct UpcomingOrders {
+    service: Arc<ShopService>,
+    book: RemoteBook,
+    record: ShopSearch,
+    /// Time from the first reminder to the deadline.
+    remind_before: Duration,
+}
+
+/// Minimum pause between two lists, and the pause as a multiple of the time that a list took.
+const PAUSE_MIN: Duration = Duration::from_secs(1);
+const REST_FACTOR: u32 = 20;
+
+/// Time by which a list reaches beyond the pause after it. It lasts until another process has taken over the sweep.
+const MARGIN: Duration = Duration::from_mins(1);
+
+/// Maximum number of orders that are compared with their rows at a time.
+const ORDERS_MAX: usize = 2048;
+
+impl UpcomingOrders {
+    /// Returns a search that starts with [`UpcomingOrders::run`].
+    #[must_use]
+    pub fn new(service: Arc<ShopService>, client: &Client, remind_before: Duration) -> Self {
+        let book = RemoteBook::new(service.clone(), RemoteOrderTable::new(client.clone()));
+        Self { service, book, record: ShopSearch::new(client.clone()), remind_before }
+    }
+
+    /// Lists the orders again and again while `is_leader` returns true.
+    pub async fn run(self, is_leader: impl Fn() -> bool) {
+        let (mut pause, warnings) = (PAUSE_MIN, Throttle::default());
+        loop {
+            if is_leader() {
+                pause = match self.record_due_within(self.remind_before + pause * 2 + MARGIN).await {
+                    Ok(took) => PAUSE_MIN.max(took * REST_FACTOR),
+                    Err(error) => {
+                        if let Some(more) = warnings.lets_through("list") {
+                            tracing::warn!(%error, more, "cannot find the orders that need a reminder");
+                        }
+                        PAUSE_MIN * 5
+                    }
+                };
+            }
+            tokio::time::sleep(pause).await;
+        }
+    }
+
+    /// Loads the orders that are new or have another deadline, which records them. Returns how long the list took.
+    async fn record_due_within(&self, time: Duration) -> Result<Duration, BookError> {
+        let begun = Instant::now();
+        let without_pages = || BookError::Misconfigured("the shop's service lacks the feature `overdue`".to_owned());
+        let mut listed = self.service.due_within(time).await?.ok_or_else(without_pages)?;
+        let (took, now) = (begun.elapsed(), OffsetDateTime::now_utc());
+        listed.retain(|order| !order.deadline.is_past(now));
+        for part in listed.chunks(ORDERS_MAX) {
+            let known = self.record.known(&part.iter().map(|order| &order.id).collect::<Vec<_>>()).await?;
+            let changed =
+                part.iter().filter(|order| known.get(&order.id) != Some(&(OrderStatus::Pending, order.deadline)));
+            let changed: Vec<OrderId> = changed.map(|order| order.id.clone()).collect();
+            load_apart(&self.book, &changed).await?;
+        }
+        Ok(took)
+    }
+}

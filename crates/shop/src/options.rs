@@ -1,0 +1,34 @@
+use order::{LatePayments, OrderId, ReminderTimes};
+use sqlx::PgConnection;
+
+/// Settings of one order. `None` stands for the setting of the deployment.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct OrderOptions {
+    /// Times of the order's reminders, which may be none.
+    pub remind_before: Option<ReminderTimes>,
+    /// Treatment of a payment that arrives after the close.
+    pub late_payments: Option<LatePayments>,
+}
+
+/// Replaces the settings of an order. Call it in the transaction that creates the order.
+///
+/// # Errors
+/// [`sqlx::Error`] if the database refuses the change.
+pub async fn set_options(
+    connection: &mut PgConnection,
+    id: &OrderId,
+    options: &OrderOptions,
+) -> Result<(), sqlx::Error> {
+    sqlx::query(
+        "insert into order_options (order_id, remind_before, late_payments)
+         values ($1, $2::int[]::text[]::interval[], $3)
+         on conflict (order_id) do update
+         set remind_before = excluded.remind_before, late_payments = excluded.late_payments",
+    )
+    .bind(id.as_str())
+    .bind(options.remind_before.as_ref().map(ReminderTimes::seconds))
+    .bind(options.late_payments.map(LatePayments::as_str))
+    .execute(connection)
+    .await?;
+    Ok(())
+}

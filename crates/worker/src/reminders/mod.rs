@@ -1,0 +1,27 @@
+//! Reminders before the deadline: `search` adds those that are due soon to their table, and `sender` publishes them if
+//! the customer has not paid. Any number of processes can do both at the same time.
+
+mod search;
+mod sender;
+
+use book::Reminders;
+use order::ReminderTimes;
+use tokio_util::sync::CancellationToken;
+
+use self::sender::ReminderSender;
+use crate::gateway::gateways::Gateways;
+use crate::settle::shared_book::SharedBook;
+
+/// Publishes `order.expiring` until shutdown. `times` apply to orders that have none of their own.
+pub async fn send_reminders(
+    reminders: Reminders,
+    times: ReminderTimes,
+    book: SharedBook,
+    gateways: Gateways,
+    shutdown: CancellationToken,
+) {
+    let sender = ReminderSender { reminders: reminders.clone(), book, gateways };
+    let work =
+        async { tokio::join!(search::ahead(&reminders, &times), search::behind(&reminders, &times), sender.run()) };
+    shutdown.run_until_cancelled(Box::pin(work)).await;
+}

@@ -1,0 +1,102 @@
+//! Events about orders have their items, whoever writes them.
+
+use std::time::Duration;
+
+use book::Actor;
+use serde_json::{Value, json};
+use tests::World;
+use tests::manual::{code_blocks, section};
+
+use crate::events::{assert_message, document, heard, listen};
+use crate::own_tables::{order, world_over};
+
+/// Returns the data of the events of a type that wait in the outbox.
+pub(crate) async fn written(world: &World, event: &str) -> Vec<Value> {
+    let find = "select data::text from (
+                    select id, event, data from outbox
+                    union all
+                    select id, e ->> 'event', e -> 'data' from outbox, json_array_elements(data) e where event = 'batch'
+                ) events where event = $1 order by data ->> 'order_id', id";
+    let texts: Vec<String> = sqlx::query_scalar(find).bind(event).fetch_all(&world.pool).await.unwrap();
+    texts.iter().map(|text| serde_json::from_str(text).unwrap()).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn closes_and_payments_have_their_items_as_the_document_says() {
+    let (world, odd) = (World::new().await, "茶 \"250\\g\"\n");
+    let foreign = world.foreign().await;
+    listen(&foreign).await;
+    for sku in ["tea", odd] {
+        world.stock(sku, 10).await;
+    }
+    let (items, hour) = ([("tea", 2), (odd, 1)], Duration::from_hours(1));
+    let closed = world.create_overdue(&world.new_order(&items, hour)).await;
+    world.book().close_due(&[closed.id], &Actor::on_timeout("test"), None).await.unwrap();
+    world.pay(&world.order_of(&items, hour).await.id, Some("cash")).await.unwrap();
+    // The shop's own SQL, as the manual has it.
+    world
+        .execute(
+            "insert into orders (id, status, amount_minor, currency, payment_deadline, paid_at, transaction_id)
+             values ('842317', 'paid', 1999, 'CNY', now(), now(), '4200');
+             insert into order_items select '842317', sku_id, quantity from order_items where order_id = 'o-0'",
+        )
+        .await;
+    world.execute(&code_blocks(&section("docs/contract.md", "Who publishes `order.paid`"), "sql")[0]).await;
+    let relay = world.relay();
+    for (kind, event) in heard(&foreign, 3).await {
+        let items = json!([{ "sku": "tea", "quantity": 2 }, { "sku": odd, "quantity": 1 }]);
+        assert_eq!(event["data"]["items"], items, "{event}");
+        let (message, revived) =
+            if kind == "order.paid" { ("OrderPaid", json!(false)) } else { ("OrderClosed", json!(null)) };
+        assert_eq!(event["data"]["revived"], revived);
+        assert_message(&document(), message, "payload", &event);
+    }
+    relay.stop().await;
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_list_is_whole_or_null_and_no_row_grows_too_large_for_the_relay() {
+    let world = World::new().await;
+    // 99 orders of nearly 32 KiB each, and one above that.
+    world
+        .execute(
+            "insert into inventory select lpad(n::text, 30, '0'), 0, 100 from generate_series(1, 700) n;
+             insert into orders (id, amount_minor, currency, payment_deadline)
+                 select 'big-' || n, 1, 'CNY', now() - interval '1 second' from generate_series(100, 199) n;
+             insert into order_items select o.id, s.sku_id, 1 from orders o, inventory s where s.sku_id::int <= 600 or o.id = 'big-199'",
+        )
+        .await;
+    let ids: Vec<order::OrderId> = (100..200).map(|number| format!("big-{number}").parse().unwrap()).collect();
+    let book = world.book();
+    // A batch of this size may exceed the time limit of a call on a busy machine.
+    tests::eventually("the orders are closed", async || {
+        let _ = book.close_due(&ids[..50], &Actor::on_timeout("test"), None).await;
+        let _ = book.close_due(&ids[50..], &Actor::on_timeout("test"), None).await;
+        let _ = book.close_due(&ids[..1], &Actor::on_timeout("test"), None).await;
+        world.number("select count(*) from orders where status = 'pending'").await == 0
+    })
+    .await;
+    let events = written(&world, "order.closed").await;
+    let counts: Vec<Option<usize>> = events.iter().map(|data| data["items"].as_array().map(Vec::len)).collect();
+    assert_eq!(counts, [vec![Some(600); 99], vec![None]].concat());
+    assert!(world.number("select max(octet_length(data::text))::bigint from outbox").await < 1 << 20);
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn items_behind_views_are_found_by_their_index() {
+    let world = world_over(r#"varchar(40) collate "und-x-icu""#).await;
+    world.execute("insert into shop.items select no, 'tea', 1 from shop.orders; analyze shop.items").await;
+    let (closed, paid) = (order(&world, "1", -1).await, order(&world, "2", 3600).await);
+    let client = world.client(1, database::Purpose::Settle);
+    let book = book::PostgresBook::new(client.clone());
+    let close = async { book::OrderBook::close_due(&book, &[closed], &Actor::on_timeout("test"), None).await.unwrap() };
+    let (rows, entries) = tests::read_by(&world, &client, "items", close).await;
+    assert!(rows + entries < 100, "{rows} rows, {entries} entries");
+    world.pay(&paid, None).await.unwrap();
+    for event in ["order.closed", "order.paid"] {
+        assert_eq!(written(&world, event).await[0]["items"], json!([{ "sku": "tea", "quantity": 1 }]));
+    }
+    world.close().await;
+}
