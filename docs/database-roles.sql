@@ -26,7 +26,7 @@ $$;
 grant select on overdue_migrations to overdue_relay, overdue_worker, overdue_api, overdue_operator;
 
 -- Functions that statements and checks of tables call, for databases in which PUBLIC may not execute functions.
-grant execute on function overdue_event, overdue_is_id, overdue_order_id, overdue_refuse_copy
+grant execute on function overdue_event, overdue_is_id, overdue_items, overdue_order_id, overdue_refuse_copy
     to overdue_worker, overdue_mirror, overdue_webhooks, overdue_operator;
 
 -- Relay: publishes the outbox. It reads only the status and deadline of orders, for metrics.
@@ -50,8 +50,8 @@ grant select, insert on order_book to overdue_worker;
 grant select, insert, update, delete on parked to overdue_worker;
 -- Start and sweep: functions find their tables, and the stock of orders that the shop's SQL has changed is corrected.
 grant execute on function overdue_find_tables, overdue_first_start, overdue_settle_revived, overdue_return_freed_stock to overdue_worker;
--- Items for events, late payments, reminders, and the deletion of old orders.
-grant execute on function overdue_items, overdue_accepts_late, overdue_lock_revivals, overdue_prune to overdue_worker;
+-- Late payments, reminders, and the deletion of old orders.
+grant execute on function overdue_accepts_late, overdue_lock_revivals, overdue_prune to overdue_worker;
 grant select, insert, update on order_policy to overdue_worker;
 grant select, update (next_look_at) on order_options to overdue_worker;
 grant select, insert, update, delete on reminders to overdue_worker;

@@ -41,23 +41,55 @@ create function overdue_items(id text) returns table (items text) language sql s
           where i.order_id = id) lines
 $$;
 comment on function overdue_items is 'Returns the items of an order as JSON for its events: null if the shop has them, or if they exceed 32 KiB.';
+grant select (is_only, is_elsewhere) on order_book to public;
 
--- overdue_event cannot add the items itself: shops call it with any search path, and without the right to read order_items.
-create function overdue_event_written() returns trigger language plpgsql security definer as $$
+create or replace function overdue_event(
+    kind text, subject text, id text, at timestamptz, trace text, amount bigint, currency text,
+    fact_at timestamptz default null, deadline timestamptz default null, transaction_id text default null,
+    gateway text default null, refund_no text default null, reason text default null, actor text default null)
+returns table (order_id text, due_at timestamptz, traceparent text, event text, event_id text, data json)
+language plpgsql stable rows 1 as $$
 declare
-    -- A variable has no collation of its own, so the index of a shop's own table is used.
-    id_of_order constant text := new.order_id;
+    -- The arguments may have any collation. With the default one, the index of a shop's own table is used.
+    name constant text collate "default" := kind;
+    id_of_order constant text collate "default" := subject;
+    items json;
 begin
-    new.data := (select jsonb_build_object('items', items::jsonb) from overdue_items(id_of_order))
-        || case new.event when 'order.paid' then '{"revived":false}' else '{}' end::jsonb
-        || new.data::jsonb;
-    return new;
+    if starts_with(name, 'order.') then
+        begin
+            select i.items::json into items from overdue_items(id_of_order) i;
+        exception when insufficient_privilege then
+            -- A shop may write events without the right to read items.
+            items := null;
+        end;
+    end if;
+    order_id := subject;
+    due_at := at;
+    traceparent := trace;
+    event := kind;
+    event_id := id;
+    data := case name
+        when 'order.closed' then json_build_object(
+            'order_id', subject, 'payment_deadline', deadline, 'closed_at', fact_at, 'reason', reason, 'actor', actor,
+            'amount_minor', amount, 'currency', currency, 'items', items)
+        when 'order.paid' then json_build_object(
+            'order_id', subject, 'paid_at', fact_at, 'transaction_id', transaction_id, 'gateway', gateway, 'actor', actor,
+            'amount_minor', amount, 'currency', currency, 'items', items, 'revived', false)
+        when 'payment.late' then json_build_object(
+            'order_id', subject, 'refund_no', refund_no, 'transaction_id', transaction_id, 'gateway', gateway, 'reason', reason,
+            'amount_minor', amount, 'currency', currency)
+        when 'payment.refunded' then json_build_object(
+            'order_id', subject, 'refund_no', refund_no, 'transaction_id', transaction_id, 'gateway', gateway, 'refunded_at', fact_at,
+            'amount_minor', amount, 'currency', currency)
+        when 'payment.unrecorded' then json_build_object(
+            'order_id', subject, 'transaction_id', transaction_id, 'gateway', gateway, 'paid_at', fact_at,
+            'amount_minor', amount, 'currency', currency)
+        when 'endpoint.stopped' then json_build_object(
+            'endpoint', subject, 'stopped_at', fact_at, 'reason', reason, 'actor', actor)
+    end;
+    return next;
 end
 $$;
-comment on function overdue_event_written is 'Adds the items to an event about an order that overdue_event has made.';
-create trigger event_written before insert on outbox
-    for each row when (starts_with(new.event, 'order.') and starts_with(new.data::text, '{"order_id" : '))
-    execute function overdue_event_written();
 
 -- An order counts as closed by its timeout if the last row of its log is that close. The shop's own SQL leaves no such row, or a
 -- later time in closed_at. An operator's request to close it leaves a row of its own, even if a worker then makes the close.
@@ -128,18 +160,28 @@ declare
 begin
     for change in
         select * from (values
-            ('overdue_find_tables', $t$'overdue_is_id', $t$, $t$'overdue_is_id', 'overdue_items', $t$),
+            ('overdue_find_tables', $t$'overdue_event', $t$, $t$'overdue_items', $t$),
             -- Another order may get the same ID.
             ('overdue_order_leaves', E'    return old;', E'    delete from order_options where order_id = id_of_order;\n    return old;')
         ) as c (function, old_text, new_text)
     loop
         execute replace(pg_get_functiondef(change.function::regproc), change.old_text, change.new_text);
     end loop;
-    revoke execute on function overdue_event_written, overdue_accepts_late, overdue_lock_revivals from public;
+    revoke execute on function overdue_accepts_late, overdue_lock_revivals from public;
+    for name in
+        select distinct a.grantee::regrole::text from pg_proc p, aclexplode(p.proacl) a
+        where p.oid = 'overdue_event'::regproc and a.grantee not in (0, p.proowner)
+    loop
+        execute format('grant execute on function overdue_items to %s', name);
+    end loop;
+    -- PUBLIC may execute overdue_event unless that was revoked, but may lack the right on functions created since.
+    if has_function_privilege('public', 'overdue_event'::regproc, 'execute') then
+        grant execute on function overdue_items to public;
+    end if;
     -- Each role gets the new rights of its work, which one of its present rights shows.
     for change in
         select * from (values
-            ('idempotency_keys', 'INSERT', 'execute on function overdue_items, overdue_accepts_late, overdue_lock_revivals'),
+            ('idempotency_keys', 'INSERT', 'execute on function overdue_accepts_late, overdue_lock_revivals'),
             ('idempotency_keys', 'INSERT', 'select, insert, update on order_policy'),
             ('registered_services', 'UPDATE', 'select, insert, update on order_policy'),
             ('registered_services', 'UPDATE', 'select on order_options'),

@@ -38,7 +38,7 @@ begin
         select * from (values
             ('overdue_event', $t$        when 'order.paid' then$t$, $t$        when 'order.expiring' then json_build_object(
             'order_id', subject, 'payment_deadline', deadline, 'remind_before_s', extract(epoch from deadline - fact_at)::bigint,
-            'amount_minor', amount, 'currency', currency)
+            'amount_minor', amount, 'currency', currency, 'items', items)
         when 'order.paid' then$t$),
             ('overdue_order_moved', $t$    if before is distinct from 'pending' and exists ($t$,
              $t$    -- The reminders move with the deadline.

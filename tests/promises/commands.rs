@@ -155,6 +155,7 @@ async fn the_audit_finds_each_kind_of_wrong() {
                     ('overdue-s', 'o-9', 'wechat', 'o-9', 't', 1, 'CNY', 'late', 'requested', now() - interval '2 hours');
              insert into orders (id, amount_minor, currency, payment_deadline, status, paid_at) values ('o-6', 1, 'CNY', now(), 'paid', now());
              insert into payments (order_id, gateway, trade_no, state, transaction_id) values ('o-6', 'wechat', 'a', 'paid', 'a'), ('o-6', 'wechat', 'b', 'paid', 'b');
+             insert into order_log (order_id, from_status, to_status, reason, actor, idempotency_key) values ('o-6', 'closed', 'paid', 'x', 'x', 'payment:o-6:a');
              insert into timers (kind, subject, due_at, changed_at) values ('late', 't', now() - interval '1 hour', now() - interval '1 hour');
              insert into timers (kind, subject, due_at, state, fired_at) values ('early', 't', now() - interval '1 hour', 'fired', now() - interval '2 hours');
              insert into parked (reason, orders, routing_key, body, fingerprint, first_at, last_at)
@@ -166,7 +167,7 @@ async fn the_audit_finds_each_kind_of_wrong() {
     for check in json["checks"].as_array().unwrap() {
         assert_eq!(check["violations"], 1, "{check}");
     }
-    refused(&broken, 1, "19 rules are broken");
+    refused(&broken, 1, "20 rules are broken");
     let table = out(&world.overdue(&["audit"]).await);
     assert!(table.contains("no order is pending past its deadline") && table.contains("o-0"), "{table}");
     world.close().await;

@@ -4,11 +4,13 @@ use std::time::Duration;
 
 use book::Actor;
 use serde_json::{Value, json};
+use sqlx::{Connection as _, PgConnection};
 use tests::World;
 use tests::manual::{code_blocks, section};
 
 use crate::events::{assert_message, document, heard, listen};
 use crate::own_tables::{order, world_over};
+use crate::rights::DatabaseRoles;
 
 /// Returns the data of the events of a type that wait in the outbox.
 pub(crate) async fn written(world: &World, event: &str) -> Vec<Value> {
@@ -56,6 +58,22 @@ async fn closes_and_payments_have_their_items_as_the_document_says() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_user_who_may_not_read_items_writes_events_without_them() {
+    let world = World::new().await;
+    world.stock("tea", 10).await;
+    world.order("tea", Duration::from_hours(1)).await;
+    let roles = DatabaseRoles::create(&world).await;
+    for (role, items) in [("webhooks", "null"), ("console", r#"[{"sku":"tea","quantity":1}]"#)] {
+        let mut connection = PgConnection::connect(&roles.url(role)).await.unwrap();
+        sqlx::query("set search_path = ''").execute(&mut connection).await.unwrap();
+        let event = "select (data -> 'items')::text from public.overdue_event('order.paid', 'o-0', 'id', now(), null, 1, 'CNY')";
+        assert_eq!(sqlx::query_scalar::<_, String>(event).fetch_one(&mut connection).await.unwrap(), items);
+    }
+    roles.drop().await;
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_list_is_whole_or_null_and_no_row_grows_too_large_for_the_relay() {
     let world = World::new().await;
     // 99 orders of nearly 32 KiB each, and one above that.
@@ -67,13 +85,15 @@ async fn a_list_is_whole_or_null_and_no_row_grows_too_large_for_the_relay() {
              insert into order_items select o.id, s.sku_id, 1 from orders o, inventory s where s.sku_id::int <= 600 or o.id = 'big-199'",
         )
         .await;
-    let ids: Vec<order::OrderId> = (100..200).map(|number| format!("big-{number}").parse().unwrap()).collect();
-    let book = world.book();
-    // A batch of this size may exceed the time limit of a call on a busy machine.
+    let (book, mut count) = (world.book(), 100_i64);
+    // On a busy machine, the batch may exceed the time limit of a call. A worker then splits it, too.
     tests::eventually("the orders are closed", async || {
-        let _ = book.close_due(&ids[..50], &Actor::on_timeout("test"), None).await;
-        let _ = book.close_due(&ids[50..], &Actor::on_timeout("test"), None).await;
-        let _ = book.close_due(&ids[..1], &Actor::on_timeout("test"), None).await;
+        let pending = sqlx::query_scalar("select id from orders where status = 'pending' order by id limit $1");
+        let pending: Vec<String> = pending.bind(count).fetch_all(&world.pool).await.unwrap();
+        let ids: Vec<order::OrderId> = pending.iter().map(|id| id.parse().unwrap()).collect();
+        if book.close_due(&ids, &Actor::on_timeout("test"), None).await.is_err() {
+            count = (count / 2).max(1);
+        }
         world.number("select count(*) from orders where status = 'pending'").await == 0
     })
     .await;

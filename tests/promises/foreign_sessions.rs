@@ -11,9 +11,9 @@ const HOUR: Duration = Duration::from_secs(3600);
 /// Functions that name no table, and so need no search path.
 const PURE: [&str; 7] = [
     "overdue_caller",
-    "overdue_event",
     "overdue_find_tables",
     "overdue_is_id",
+    "overdue_items",
     "overdue_parked_in_turn",
     "overdue_refuse_copy",
     "overdue_restores",

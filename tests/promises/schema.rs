@@ -79,7 +79,7 @@ async fn a_flash_sale_is_found_by_its_keys_whatever_the_statistics_say() {
             let plan = plan(&world, name, arguments).await;
             let key = if name == "refunded_or_shared" { "payments_by_transaction" } else { "orders_pkey" };
             assert!(plan.contains(key), "{name}, {when}: {plan}");
-            for bad in ["orders_pending_by_deadline", "Seq Scan", "Hash Join", "Merge Join", "overdue_event"] {
+            for bad in ["orders_pending_by_deadline", "Seq Scan", "Hash Join", "Merge Join", "overdue_items"] {
                 assert!(!plan.contains(bad), "{name}, {when}: {bad} in {plan}");
             }
         }

@@ -18,7 +18,7 @@ recorded as (
       and (r.next_attempt_at is not null) is true
     returning result.*
 ),
--- The order may have ended or changed while its gateways were queried. A trigger on `outbox` adds the items.
+-- The order may have ended or changed while its gateways were queried.
 announced as (
     insert into outbox (order_id, due_at, traceparent, event, event_id, data)
     select e.*

@@ -38,8 +38,8 @@ decided as (
 -- Events name the gateway without an account that was replaced.
 events as (
     select e.order_id, e.due_at, e.traceparent, e.event, e.event_id,
-           (e.data::jsonb || jsonb_build_object('items', i.items::jsonb, 'revived', p.is_revived))::json as data
-    from settled p, overdue_items(p.id) i,
+           case when p.is_revived then (e.data::jsonb || '{"revived": true}')::json else e.data end as data
+    from settled p,
          overdue_event('order.paid', p.id, p.key, p.now, $11::text, p.amount_minor, p.currency,
              fact_at => p.paid_at, transaction_id => p.transaction_id, gateway => split_part(p.gateway, '@', 1), actor => $10::text) e
     union all
