@@ -38,7 +38,8 @@ create function overdue_items(id text) returns table (items text) language sql s
     from (select '[' || coalesce(string_agg('{"sku":' || coalesce(to_json(i.sku_id::text)::text, 'null')
                                             || ',"quantity":' || coalesce(to_json(i.quantity)::text, 'null') || '}', ','), '') || ']' as list
           from order_items i
-          where i.order_id = id) lines
+          -- A column `id` of the shop's would hide the parameter of that name.
+          where i.order_id = $1) lines
 $$;
 comment on function overdue_items is 'Returns the items of an order as JSON for its events: null if the shop has them, or if they exceed 32 KiB.';
 grant select (is_only, is_elsewhere) on order_book to public;
@@ -119,6 +120,7 @@ comment on function overdue_accepts_late is 'Returns those of these orders that 
 -- The caller has locked the orders, and moves the stock. It also sells the stock of the other orders of its batch, so that
 -- is locked here as well: all transactions lock stock at once, by ascending SKU.
 create function overdue_lock_revivals(batch text[], late text[], paid_at timestamptz[]) returns text[] language plpgsql security definer as $$
+#variable_conflict use_variable
 declare
     accepted constant text[] := array(
         select a.id from unnest(overdue_accepts_late(late, paid_at)) with ordinality as a (id, place)

@@ -55,12 +55,14 @@ $$;
 comment on function overdue_delete_orders is 'Deletes orders with their records, and returns the numbers of rows by table.';
 
 -- `deleted` has a JSON object with numbers of rows by table, or several whose numbers add up. A dry run counts only rows of the
--- table that it reads, so that none counts twice. `referenced` is the number of orders to which foreign keys of the shop refer.
-create function overdue_prune(part regclass, after text, before timestamptz, is_dry_run boolean,
-                              out last text, out deleted jsonb, out referenced bigint)
+-- table that it reads, so that none counts twice. `refused` is the number of orders that a foreign key or trigger of the shop keeps,
+-- and `refusal` one of their errors.
+create function overdue_prune(part regclass, after text, before timestamptz, is_dry_run boolean, rows_max integer,
+                              out last text, out deleted jsonb, out refused bigint, out refusal text)
 language plpgsql security definer
 set enable_seqscan = off set enable_bitmapscan = on set enable_hashjoin = off set enable_mergejoin = off set jit = off
 set plan_cache_mode = force_custom_plan set lock_timeout = '300ms' as $$
+#variable_conflict use_variable
 declare
     t record;
     ids text[];
@@ -68,7 +70,7 @@ declare
     count bigint;
 begin
     deleted := '[]';
-    referenced := 0;
+    refused := 0;
     select * into t
     from (values ('orders', 'id', 'id', 'coalesce(closed_at, paid_at, created_at)'), ('order_log', 'order_id', 'order_id', 'at'),
                  ('payments', 'order_id', 'order_id', 'created_at'), ('refunds', 'order_id', 'order_id', 'created_at'),
@@ -79,9 +81,9 @@ begin
         raise exception using errcode = 'invalid_parameter_value', message = 'only records of orders that are older than a day can be deleted';
     end if;
     execute format('select max(key)::text, array_agg(distinct order_id::text) filter (where at < $2)
-                    from (select %1$I as key, %2$I as order_id, %3$s as at from %4$s where %1$I > $1 order by %1$I limit 500) page',
+                    from (select %1$I as key, %2$I as order_id, %3$s as at from %4$s where %1$I > $1 order by %1$I limit $3) page',
                    t.key, t.order_id, t.at, part)
-    into last, ids using after, before;
+    into last, ids using after, before, rows_max;
     ids := overdue_prunable(ids, before);
     if cardinality(ids) = 0 then
         return;
@@ -105,12 +107,17 @@ begin
         set constraints all immediate;
         begin
             deleted := jsonb_build_array(overdue_delete_orders(ids));
-        exception when foreign_key_violation or restrict_violation then
+        exception when others then
+            -- Locks, deadlocks and the watch concern all orders.
+            if sqlstate in ('55P03', '40P01', 'OV007') then
+                raise;
+            end if;
             foreach id_of_order in array ids loop
                 begin
                     deleted := deleted || overdue_delete_orders(array[id_of_order]);
-                exception when foreign_key_violation or restrict_violation then
-                    referenced := referenced + (t.name = 'orders')::int;
+                exception when others then
+                    refused := refused + (t.name = 'orders')::int;
+                    refusal := sqlerrm;
                 end;
             end loop;
         end;

@@ -42,9 +42,13 @@ const WITHOUT_TRIGGERS: &str = "drop trigger order_moved on orders;
     drop trigger order_ended on orders;
     alter table order_items drop constraint order_items_order_id_fkey";
 
-const PARTS: [Part; 11] = [
+const WITHOUT_ITEMS: &str = "create or replace function overdue_items(id text) returns table (items text)
+    language sql stable as $$ select 'null' $$";
+
+const PARTS: [Part; 12] = [
     Part { name: "whole", what: "nothing left out", without: Without::Nothing },
     Part { name: "events", what: "the events", without: Without::Text("announced as (", "armed as (") },
+    Part { name: "items", what: "the items in the events", without: Without::Schema(WITHOUT_ITEMS) },
     Part { name: "log", what: "the row of the log", without: Without::Text("logged as (", "announced as (") },
     Part { name: "key", what: "the idempotency key", without: Without::Text("recorded as (", "missing_skus as (") },
     Part { name: "stock", what: "the stock", without: Without::Text("stock as materialized (", "recorded as (") },

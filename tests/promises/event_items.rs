@@ -107,7 +107,12 @@ async fn a_list_is_whole_or_null_and_no_row_grows_too_large_for_the_relay() {
 #[tokio::test(flavor = "multi_thread")]
 async fn items_behind_views_are_found_by_their_index() {
     let world = world_over(r#"varchar(40) collate "und-x-icu""#).await;
-    world.execute("insert into shop.items select no, 'tea', 1 from shop.orders; analyze shop.items").await;
+    world
+        .execute(
+            "insert into shop.items select no, 'tea', 1 from shop.orders; analyze shop.items;
+             create or replace view order_items as select order_no::text as order_id, sku as sku_id, quantity, 7 as id from shop.items",
+        )
+        .await;
     let (closed, paid) = (order(&world, "1", -1).await, order(&world, "2", 3600).await);
     let client = world.client(1, database::Purpose::Settle);
     let book = book::PostgresBook::new(client.clone());

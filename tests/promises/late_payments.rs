@@ -220,6 +220,8 @@ async fn an_order_that_accepts_is_revived_by_a_payment_that_a_lookup_finds() {
 #[tokio::test(flavor = "multi_thread")]
 async fn orders_behind_views_are_revived() {
     let world = world_over("bigint").await;
+    let more_columns = "select sku as sku_id, available, reserved, 1 as batch, 2 as taken from shop.stock";
+    world.execute(&format!("create or replace view inventory as {more_columns}")).await;
     accept(&world).await;
     let (id, closed_again) = (order(&world, "1", -1).await, order(&world, "2", -1).await);
     close(&world, &id).await;
@@ -255,6 +257,31 @@ async fn a_shops_service_revives_its_order_if_the_rule_allows_it() {
     let [paid] = &written(&world, "order.paid").await[..] else { panic!("not one event") };
     assert_eq!((&paid["revived"], &paid["items"]), (&json!(true), &json!(null)));
     world.audit().await;
+    world.close().await;
+}
+
+/// The close was made at the shop before the revival, and is recorded at the worst moment.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_close_that_is_recorded_late_does_not_refund_the_payment_that_the_shop_keeps() {
+    let (world, shop) = (World::new().await, ShopService::default());
+    let (book, payments) = (crate::elsewhere::book(&world, &shop), [payment(&id("raced"), 0)]);
+    book::register_order_location(&world.client(1, Purpose::Shop), book::OrderLocation::ShopService).await.unwrap();
+    accept(&world).await;
+    shop.order("raced", -1);
+    book.settle(&load(&*book, &["raced"]).await, &Actor::on_timeout("worker"), None).await.unwrap();
+    // At the commit of any transaction that leaves the row pending, the close comes in between.
+    world
+        .execute(
+            "create function record_close() returns trigger language plpgsql as $$ begin
+                 update orders set status = 'closed', closed_at = now() where status = 'pending';
+                 return null;
+             end $$;
+             create constraint trigger record_close after update on orders deferrable initially deferred
+                 for each row execute function record_close()",
+        )
+        .await;
+    assert_eq!(pay(&*book, &payments).await, [Revived]);
+    assert_eq!((shop.status("raced").as_str(), world.number("select count(*) from refunds").await), ("paid", 0));
     world.close().await;
 }
 

@@ -1,9 +1,11 @@
 //! Orders that were settled long ago are deleted, and nothing else is.
 
-use book::PaymentOutcome;
+use ::book::{OrderBook as _, PaymentOutcome};
 use serde_json::{Value, json};
-use tests::{World, eventually};
+use tests::{ShopService, World, eventually};
 
+use crate::elsewhere::{book, id};
+use crate::event_items::written;
 use crate::late_payments::{pay, payment};
 use crate::own_tables::world_over;
 use crate::rights::DatabaseRoles;
@@ -108,17 +110,23 @@ async fn the_sweep_empties_every_partition_around_orders_that_others_hold_or_ref
     world.execute(include_str!("../../docs/partitioned-tables.sql")).await;
     add_old_orders(&world, "select 'order_' || generate_series(1, 700)").await;
     world.execute("create table invoices (order_id text collate \"C\" references orders); insert into invoices values ('order_7')").await;
+    world
+        .execute(
+            "create function keep() returns trigger language plpgsql as $$ begin raise exception using errcode = 'XX999'; end $$;
+             create trigger keep before delete on orders for each row when (old.id = 'order_9') execute function keep()",
+        )
+        .await;
     let roles = DatabaseRoles::create(&world).await;
     let held = world.lock(&"order_3".parse().unwrap()).await;
     let process = roles.start("worker", &["run", "--only", "sweep", "--keep-orders", "90days"]);
-    eventually("only two orders are left", async || world.number("select count(*) from orders").await == 2).await;
-    process.says("old orders stay, because foreign keys").await;
+    eventually("only three orders are left", async || world.number("select count(*) from orders").await == 3).await;
+    process.says("old orders stay, because the database refuses").await;
     process.stop().await;
     held.rollback().await.unwrap();
     for table in ["orders", "order_items", "order_log", "payments", "refunds"] {
-        assert_eq!(ids_in(&world, table).await, ["order_3", "order_7"], "{table}");
+        assert_eq!(ids_in(&world, table).await, ["order_3", "order_7", "order_9"], "{table}");
     }
-    let young = "select overdue_prune('orders', '', now() - interval '1 hour', false)";
+    let young = "select overdue_prune('orders', '', now() - interval '1 hour', false, 9)";
     assert!(sqlx::query(young).execute(&world.pool).await.unwrap_err().to_string().contains("older than a day"));
     roles.drop().await;
     world.close().await;
@@ -153,6 +161,21 @@ async fn behind_views_only_overdues_records_go_and_no_old_payment_is_refunded_fo
     world.close().await;
 }
 
+/// Alipay notifies again months after a payment, when the time for refunds ends.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_order_of_a_shop_whose_records_are_deleted_is_not_announced_as_paid_again() {
+    let (world, shop) = (World::new().await, ShopService::default());
+    let (book, old) = (book(&world, &shop), payment(&id("old"), -100 * 24 * 60));
+    shop.order("old", -100 * 86_400);
+    shop.change("old", |order| order.status = "paid".to_owned());
+    shop.has_recorded("old", &old.receipt.transaction_id);
+    world.execute("insert into order_policy (pruned_before) values (now() - interval '90 days')").await;
+    book.load(&[id("old")], None).await.unwrap();
+    assert_eq!(pay(&*book, &[old]).await, [PaymentOutcome::AlreadyRecorded]);
+    assert_eq!(written(&world, "order.paid").await.len(), 0);
+    world.close().await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_retention_that_is_missing_or_mistyped_deletes_nothing() {
     let world = World::bare(&[]).await;
@@ -163,7 +186,7 @@ async fn a_retention_that_is_missing_or_mistyped_deletes_nothing() {
         assert!(String::from_utf8_lossy(&output.stderr).contains("90days"), "{output:?}");
     }
     let client = world.client(1, database::Purpose::Shop);
-    let keeps = async |count| book::keeps_settled_orders(&client, count).await.unwrap();
+    let keeps = async |count| ::book::keeps_settled_orders(&client, count).await.unwrap();
     assert_eq!((keeps(1).await, keeps(2).await), (true, false));
     world.execute("insert into order_policy (pruned_at) values (now())").await;
     assert!(!keeps(1).await, "a sweep deletes them");

@@ -190,6 +190,8 @@ async fn a_customer_who_has_paid_or_is_paying_gets_none() {
             simulator.ledger().open(id, 1999, "CNY");
         }
     }
+    insert(&world, "无", "21 min", "9 min").await;
+    world.execute("select overdue_begin_payment('无', 'wechat')").await;
     assert!(simulator.ledger().pay("paid-there") && simulator.ledger().pay("unanswered"));
     for call in 1..10 {
         simulator.ledger().plan("paying", Call::Query(call), Mishap::UserPaying);
@@ -200,9 +202,10 @@ async fn a_customer_who_has_paid_or_is_paying_gets_none() {
     let mut command = impatient_command(&world, &simulator, "worker");
     command.env("OVERDUE_REMIND_BEFORE", "10m");
     let process = world.start_command(command);
-    has_done(&world, 5).await;
+    has_done(&world, 6).await;
     process.stop().await;
-    assert_eq!(reminded(&world).await, ["not-paid 600", "not-scanned 600"]);
+    assert_eq!(reminded(&world).await, ["not-paid 600", "not-scanned 600", "无 600"]);
+    assert_eq!(world.number("select count(*) from order_trail where subject = '无' and step = 'asked'").await, 0);
     assert!(simulator.ledger().trades().values().all(|trade| trade.calls[1] == 0), "no trade is closed");
     world.close().await;
 }
@@ -215,20 +218,24 @@ async fn orders_behind_views_get_theirs_without_a_scan() {
             "create index on shop.orders (state, (pay_until at time zone 'UTC'), (no::text));
              insert into shop.orders (no, cents, created_at, pay_until)
                  select n, 1999, null, now() at time zone 'UTC' + '9 min' from generate_series(1, 1500) n;
-             insert into shop.orders (no, cents, created_at, pay_until) values ('own', 1999, null, now() at time zone 'UTC' + '20 s');
-             insert into order_options (order_id, remind_before) values ('own', '{1 min}')",
+             alter table shop.orders alter pay_until drop not null;
+             insert into shop.orders (no, cents, created_at, pay_until)
+                 values ('own', 1999, null, now() at time zone 'UTC' + '20 s'), ('cart', 1999, null, null);
+             insert into order_options (order_id, remind_before) values ('own', '{1 min}'), ('cart', '{1 min}')",
         )
         .await;
     let client = world.client(1, Purpose::Settle);
     let reminders = Reminders::new(client.clone());
     let (rows, entries) = tests::read_by(&world, &client, "orders", step(&reminders)).await;
-    assert!(rows + entries < 15_000, "{rows} rows and {entries} entries of 21,501 orders");
+    assert!(rows + entries < 15_000, "{rows} rows and {entries} entries of 21,502 orders");
     assert_eq!(reminded(&world).await.len(), 1501);
-    // No trigger reports this extension.
-    world.execute("update shop.orders set pay_until = now() at time zone 'UTC' + '61 s' where no = 'own'").await;
+    // No trigger reports these deadlines.
+    world
+        .execute("update shop.orders set pay_until = now() at time zone 'UTC' + '61 s' where no in ('own', 'cart')")
+        .await;
     eventually("the extended order is reminded again", async || {
         step(&reminders).await;
-        reminded(&world).await.len() == 1502
+        reminded(&world).await.len() == 1503
     })
     .await;
     world.close().await;

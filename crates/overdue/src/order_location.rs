@@ -144,7 +144,7 @@ fn shop_service(
 pub(crate) fn check_late_payments(location: &book::OrderLocation, treatment: LatePayments) -> Result<(), Failure> {
     match (location, treatment) {
         (book::OrderLocation::ShopTables(_), LatePayments::Accept) => Err(Failure::settings(
-            "late payments cannot be accepted for orders in MySQL, because a shop file does not describe how to undo a \
+            "late payments cannot be accepted for orders in MySQL, because only the shop itself can undo a \
              close: unset OVERDUE_LATE_PAYMENTS, and see docs/mysql.md#payments"
                 .to_owned(),
         )),

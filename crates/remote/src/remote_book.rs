@@ -163,29 +163,6 @@ impl RemoteBook {
         Ok(stuck)
     }
 
-    /// Records payments in Overdue's table, with the status in which the shop has found their orders.
-    async fn credit(
-        &self,
-        found: &[(&Payment, OrderStatus)],
-        by: &Actor,
-        trace: Option<&TraceParent>,
-    ) -> Result<HashMap<OrderId, ItemReply<PaymentOutcome>>, BookError> {
-        let (mut found, mut credited) = (found.to_vec(), HashMap::new());
-        // Another process may record in between that an order is paid, but without its payment. The payment is then
-        // recorded again.
-        for _ in 0..2 {
-            self.table.prepare_payments(&found).await?;
-            let payments: Vec<Payment> = found.iter().map(|(payment, _)| (*payment).clone()).collect();
-            credited.extend(self.table.book().pay(&payments, by, trace).await?.items);
-            found.retain(|(payment, status)| {
-                let is_already =
-                    matches!(credited.get(&payment.id), Some(ItemReply::Done(PaymentOutcome::AlreadyRecorded)));
-                *status == OrderStatus::Pending && is_already
-            });
-        }
-        Ok(credited)
-    }
-
     /// Closes orders at the shop, and records that.
     async fn close(
         &self,
@@ -380,7 +357,7 @@ impl OrderBook for RemoteBook {
             replies.extend(reported);
             let unwritten = self.record_own_closes(&mut found).await?;
             replies.extend(unwritten);
-            replies.extend(self.credit(&found, by, trace).await?);
+            replies.extend(self.table.record_payments(&found, by, trace).await?.items);
             whole?;
         }
         Ok(Reply { time, items: replies })
@@ -410,7 +387,7 @@ impl OrderBook for RemoteBook {
             return Ok(false);
         }
         let (paid, taken) = self.still_to_record(vec![(payment, OrderStatus::Pending)]).await?;
-        let credited = self.credit(&paid, &by, None).await?;
+        let credited = self.table.record_payments(&paid, &by, None).await?.items;
         Ok(taken.into_values().chain(credited.into_values()).any(|reply| matches!(reply, ItemReply::Done(_))))
     }
 

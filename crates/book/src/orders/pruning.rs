@@ -20,6 +20,8 @@ pub struct Pruning {
     parts: Vec<String>,
     /// Last key of the page before.
     after: String,
+    /// Number of rows of the next page.
+    page_rows: i32,
     report: PruneReport,
 }
 
@@ -31,8 +33,10 @@ pub struct PruneReport {
     pub ended_before: OffsetDateTime,
     /// Number of rows by table. Items go with their orders, and are not counted.
     pub rows: BTreeMap<String, u64>,
-    /// Number of orders that stay, because foreign keys of other tables refer to them.
-    pub referenced: u64,
+    /// Number of orders that stay, because a foreign key or trigger of the shop refuses their deletion.
+    pub refused: u64,
+    /// One of these errors.
+    pub refusal: Option<String>,
 }
 
 /// Selects the tables, or their partitions, in the order of the run. A view has none.
@@ -59,8 +63,12 @@ const REST_FACTOR: u32 = 9;
 /// Pause while many orders are due, and before another attempt.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// Attempts for a page with a row that another transaction holds.
-const ATTEMPTS_MAX: u32 = 5;
+/// Number of rows of the first page, and of the largest.
+const PAGE_ROWS_FIRST: i32 = 32;
+const PAGE_ROWS_MAX: i32 = 500;
+
+/// Time that a page should take at most. A foreign key of the shop without an index makes each order slow.
+const PAGE_TIME: Duration = Duration::from_millis(100);
 
 impl Pruning {
     /// Begins a run for orders that ended longer ago than `keep`, which must be a day or more.
@@ -74,8 +82,8 @@ impl Pruning {
             parts.push(row.try_get("part")?);
             rows.insert(row.try_get("name")?, 0);
         }
-        let report = PruneReport { ended_before, rows, referenced: 0 };
-        Ok(Self { client: client.clone(), is_dry_run, parts, after: String::new(), report })
+        let report = PruneReport { ended_before, rows, refused: 0, refusal: None };
+        Ok(Self { client: client.clone(), is_dry_run, parts, after: String::new(), page_rows: PAGE_ROWS_FIRST, report })
     }
 
     /// Handles the next page. Returns the number of its rows that were deleted or counted, or `None` at the end of the
@@ -84,16 +92,17 @@ impl Pruning {
     /// # Errors
     /// [`BookError`] if the page cannot be handled.
     pub async fn next_page(&mut self) -> Result<Option<u64>, BookError> {
-        let Some(part) = self.parts.last() else { return Ok(None) };
+        let Some(part) = self.parts.last().cloned() else { return Ok(None) };
         while !self.is_dry_run && query_value(&self.client, IS_BUSY, &[]).await? {
             tokio::time::sleep(PAUSE).await;
         }
-        let (row, took) = self.prune(part).await?;
+        let (row, took) = self.prune(&part).await?;
         match row.try_get("last")? {
             Some(last) => self.after = last,
             None => (_, self.after) = (self.parts.pop(), String::new()),
         }
-        self.report.referenced += row.try_get::<_, i64>("referenced")?.unsigned_abs();
+        self.report.refused += row.try_get::<_, i64>("refused")?.unsigned_abs();
+        self.report.refusal = self.report.refusal.take().or(row.try_get("refusal")?);
         let counts: Vec<BTreeMap<String, u64>> = serde_json::from_str(row.try_get("deleted")?)
             .map_err(|error| BookError::Refused(format!("overdue_prune has returned invalid counts: {error}")))?;
         let mut rows = 0;
@@ -114,16 +123,20 @@ impl Pruning {
         &self.report
     }
 
-    async fn prune(&self, part: &str) -> Result<(Row, Duration), BookError> {
-        let prune = "select last, deleted::text, referenced from overdue_prune($1::text::regclass, $2, $3, $4)";
-        let mut attempt = 1;
+    /// Handles a page, with fewer rows as long as it is too slow or has a row that another transaction holds.
+    async fn prune(&mut self, part: &str) -> Result<(Row, Duration), BookError> {
+        let prune =
+            "select last, deleted::text, refused, refusal from overdue_prune($1::text::regclass, $2, $3, $4, $5)";
         loop {
-            let (begun, before) = (Instant::now(), self.report.ended_before);
-            match query_rows(&self.client, prune, &[&part, &self.after, &before, &self.is_dry_run]).await {
-                Err(BookError::Slow(_) | BookError::Busy(_)) if attempt < ATTEMPTS_MAX => attempt += 1,
-                rows => return Ok((rows?.swap_remove(0), begun.elapsed())),
+            let (begun, before, rows) = (Instant::now(), self.report.ended_before, self.page_rows);
+            let page = query_rows(&self.client, prune, &[&part, &self.after, &before, &self.is_dry_run, &rows]).await;
+            let took = begun.elapsed();
+            let is_quick = page.is_ok() && took < PAGE_TIME;
+            self.page_rows = if is_quick { rows + rows / 4 + 1 } else { rows / 2 }.clamp(1, PAGE_ROWS_MAX);
+            match page {
+                Err(BookError::Slow(_) | BookError::Busy(_)) if rows > 1 => tokio::time::sleep(PAUSE).await,
+                page => return Ok((page?.swap_remove(0), took)),
             }
-            tokio::time::sleep(PAUSE).await;
         }
     }
 }

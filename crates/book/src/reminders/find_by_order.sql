@@ -21,8 +21,8 @@ locked as materialized (
     for no key update of x skip locked
 ),
 found as materialized (
-    select locked.*, o.id is null as has_no_order, o.status::text = 'pending' as is_pending,
-           least(o.payment_deadline, '9000-01-01Z') as deadline,
+    select locked.*, o.status::text = 'pending' and isfinite(o.payment_deadline) as is_pending, o.payment_deadline as deadline,
+           o.status::text in ('paid', 'cancelled', 'closed') as has_ended,
            array(select distinct extract(epoch from before)::int from unnest(remind_before) before) as before_s,
            statement_timestamp() + $1 * interval '1 second' as soon
     from locked
@@ -38,14 +38,15 @@ added as (
 planned as (
     update order_options x
     set next_look_at = case
-        -- Orders in a shop's tables are found a moment after their creation.
-        when has_no_order and found.created_at > statement_timestamp() - interval '1 day' then soon + (statement_timestamp() - found.created_at) / 10
         when is_pending then least(
             (select min(deadline - s * interval '1 second') from unnest(before_s) s where deadline - s * interval '1 second' > soon)
                 - $1 * interval '1 second',
             -- A view has no trigger that reports a new deadline, so it is read the more often, the nearer the deadline is.
             case when (select relkind not in ('r', 'p') from pg_class where oid = 'orders'::regclass)
                 then soon + least(greatest(deadline - statement_timestamp(), statement_timestamp() - deadline) / 10, '1 hour') end)
+        -- An order in a shop's tables is found a moment after its creation, and one behind a view may still be a cart.
+        when has_ended is not true and found.created_at > statement_timestamp() - interval '1 day'
+            then soon + (statement_timestamp() - found.created_at) / 10
     end
     from found
     where x.order_id = found.id

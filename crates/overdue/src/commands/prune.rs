@@ -3,7 +3,7 @@ use order::Deadline;
 
 use super::migrated_client::migrated_client;
 use crate::failure::Failure;
-use crate::output::{print, print_json};
+use crate::output::{escape, print, print_json};
 use crate::settings::{DatabaseSettings, RetentionSettings};
 
 #[derive(Debug, clap::Args)]
@@ -32,7 +32,7 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     if args.json {
         return Ok(print_json(pruning.report())?);
     }
-    let PruneReport { ended_before, rows, referenced } = pruning.report();
+    let PruneReport { ended_before, rows, refused, refusal } = pruning.report();
     let verb = if args.dry_run { "Would delete" } else { "Deleted" };
     let ended_before = Deadline::at(ended_before.truncate_to_second());
     print(format_args!("{verb} these rows of orders that ended before {ended_before}:"));
@@ -42,8 +42,8 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     if !rows.contains_key("orders") {
         print("`orders` is a view, so the shop's own orders and items stay.");
     }
-    if *referenced > 0 {
-        print(format_args!("{referenced} orders stay, because foreign keys of other tables refer to them."));
+    if let Some(error) = refusal {
+        print(format_args!("{refused} orders stay, because the database refuses their deletion: {}", escape(error)));
     }
     Ok(())
 }

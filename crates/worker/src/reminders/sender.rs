@@ -96,6 +96,10 @@ impl ReminderSender {
         for trade in trades {
             let client = self.gateways.client(&trade.gateway).filter(|_| Instant::now() < until);
             let Some(client) = client else { return (reminder, action.max(ReminderAction::Retry)) };
+            // Nobody can have paid under a number that the gateway does not accept.
+            if client.gateway.check_trade_no(&trade.trade_no).is_err() {
+                continue;
+            }
             let answer = tokio::time::timeout_at(until, query_trade(&client, &reminder.id, &trade.trade_no)).await;
             action = action.max(match answer {
                 Ok(Ok(trade)) => action_for(&trade.state),

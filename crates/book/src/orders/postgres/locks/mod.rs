@@ -7,11 +7,11 @@ use std::collections::HashSet;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
-use database::{Client, ServerTime};
-use futures_util::future::{join, join4};
+use database::{Client, ClientWrapper, ServerTime};
+use futures_util::future::{join, join5};
 use order::OrderId;
 use tokio_postgres::types::ToSql;
-use tokio_postgres::{Error, Row};
+use tokio_postgres::{Error, Row, Statement};
 
 use self::held_rows::{HeldRow, HeldRows};
 use self::pipelined_transaction::{COMMIT, PipelinedTransaction, begin};
@@ -46,9 +46,13 @@ pub(super) struct OrderLocks {
     doublings: AtomicU32,
 }
 
+/// Statement that runs under the same locks before that of a call, with a function for its arguments.
+pub(crate) type FirstStatement<T> = (&'static str, fn(&[T]) -> Columns<'_>);
+
 /// Statement of a call, and how to apply it to any part of the call's items.
 struct Call<'a, T, C> {
     id: fn(&T) -> &OrderId,
+    first: Option<FirstStatement<T>>,
     statement: &'a str,
     /// Returns the arguments of the statement for some items.
     columns: C,
@@ -88,10 +92,22 @@ impl OrderLocks {
         statement: &str,
         columns: impl Fn(&[T]) -> Columns<'_>,
     ) -> Result<Locked, BookError> {
+        self.run_after(None, items, id, statement, columns).await
+    }
+
+    /// As [`OrderLocks::run`], after another statement in the same transaction.
+    pub(super) async fn run_after<T: Clone>(
+        &self,
+        first: Option<FirstStatement<T>>,
+        items: &[T],
+        id: fn(&T) -> &OrderId,
+        statement: &str,
+        columns: impl Fn(&[T]) -> Columns<'_>,
+    ) -> Result<Locked, BookError> {
         if items.is_empty() {
             return Ok(Locked { rows: Vec::new(), held: Vec::new(), time: self.clock.latest() });
         }
-        let call = Call { id, statement, columns, time_limit: self.time_limit(items.len()) };
+        let call = Call { id, first, statement, columns, time_limit: self.time_limit(items.len()) };
         let held_for_long = self.held_rows.recent();
         let mut result = Err(Failure::Locked(String::new()));
         if held_for_long.is_empty() {
@@ -135,11 +151,13 @@ impl OrderLocks {
         let rows = self.client.within(is_connection_error, async |client| {
             let lock = client.prepare_cached(LOCK_ORDERS).await?;
             let statement = client.prepare_cached(call.statement).await?;
+            let first = call.prepare_first(client, items).await?;
             let transaction = PipelinedTransaction::new(client);
             let (begin, arguments) = (begin(call.time_limit, None), arguments(&columns));
-            let (begun, locked, rows, committed) = join4(
+            let (begun, locked, first, rows, committed) = join5(
                 client.batch_execute(&begin),
                 client.execute(&lock, &[&ids]),
+                execute(client, first),
                 client.query(&statement, &arguments),
                 client.batch_execute(COMMIT),
             )
@@ -147,6 +165,7 @@ impl OrderLocks {
             // The first error has the cause, because the server refuses all statements after it.
             begun?;
             locked?;
+            first?;
             let rows = rows?;
             committed?;
             transaction.committed();
@@ -215,6 +234,7 @@ impl OrderLocks {
             if free.is_empty() {
                 return Ok(Vec::new());
             }
+            execute(client, call.prepare_first(client, &free).await?).await?;
             let columns = (call.columns)(&free);
             let arguments = arguments(&columns);
             let (rows, committed) = join(client.query(&statement, &arguments), client.batch_execute(COMMIT)).await;
@@ -246,6 +266,20 @@ impl<T, C> Call<'_, T, C> {
     fn ids<'i>(&self, items: &'i [T]) -> Vec<&'i str> {
         items.iter().map(|item| (self.id)(item).as_str()).collect()
     }
+
+    async fn prepare_first<'i>(
+        &self,
+        client: &ClientWrapper,
+        items: &'i [T],
+    ) -> Result<Option<(Statement, Columns<'i>)>, Error> {
+        let Some((statement, columns)) = self.first else { return Ok(None) };
+        Ok(Some((client.prepare_cached(statement).await?, columns(items))))
+    }
+}
+
+async fn execute(client: &ClientWrapper, statement: Option<(Statement, Columns<'_>)>) -> Result<(), Error> {
+    let Some((statement, columns)) = statement else { return Ok(()) };
+    client.execute(&statement, &arguments(&columns)).await.map(drop)
 }
 
 pub(super) fn arguments<'a>(columns: &'a Columns<'_>) -> Vec<&'a (dyn ToSql + Sync)> {

@@ -21,9 +21,10 @@ pub(crate) use self::shop_search::pending_orders;
 pub use self::shop_search::{PendingOrder, SearchState, ShopOutage, ShopSearch};
 use self::upsert_columns::{ORDERS_MAX, UPSERT, UpsertColumns};
 use super::PostgresBook;
-use super::settle::{REFUNDED_OR_SHARED, close};
+use super::locks::FirstStatement;
+use super::settle::{REFUNDED_OR_SHARED, close, pay};
 use crate::sql::{is_connection_error, query_rows, query_value};
-use crate::{Actor, BookError, BookResult, CloseRequest, ClosedOrder, OrderBook as _, Payment};
+use crate::{Actor, BookError, BookResult, CloseRequest, ClosedOrder, OrderBook as _, Payment, PaymentOutcome};
 
 /// Table of the rows about remote orders.
 #[derive(Clone)]
@@ -31,15 +32,7 @@ pub struct RemoteOrderTable {
     book: PostgresBook,
 }
 
-/// Change of a row's status.
-struct StatusChange<'a> {
-    id: &'a OrderId,
-    to: OrderStatus,
-    /// Status that the row must still have. `None` means any.
-    from: Option<OrderStatus>,
-    /// Transaction of a payment that is recorded next. If it is set, only a status that would prevent that is changed.
-    transaction_id: Option<&'a str>,
-}
+const SET_STATUSES: &str = include_str!("set_statuses.sql");
 
 impl RemoteOrderTable {
     /// Returns the table of this database.
@@ -111,36 +104,45 @@ impl RemoteOrderTable {
         if orders.is_empty() {
             return Ok(());
         }
-        let changes =
-            orders.iter().map(|(id, from, to)| StatusChange { id, to: *to, from: Some(*from), transaction_id: None });
-        self.change_statuses(&changes.collect::<Vec<_>>(), reason).await
+        self.change_statuses(orders, reason).await
     }
 
-    /// Prepares rows for payments that are recorded next. The shop's service has reported how each payment finds its
-    /// order: pending (the payment pays it), cancelled (the payment is late) or paid (by another payment). Records of
-    /// the same payment stay.
+    /// Records payments. The shop has reported how each finds its order: pending (the payment pays it), cancelled (the
+    /// payment is late) or paid (by another payment). The row gets that status in the same transaction, so that no
+    /// other process can make it a different payment, for example by recording a close.
     ///
     /// # Errors
-    /// [`BookError`] if the rows cannot be written.
-    pub async fn prepare_payments(&self, payments: &[(&Payment, OrderStatus)]) -> Result<(), BookError> {
-        if payments.is_empty() {
-            return Ok(());
-        }
-        let changes = payments.iter().map(|(payment, status)| StatusChange {
-            id: &payment.id,
-            to: *status,
-            from: None,
-            transaction_id: Some(&payment.receipt.transaction_id),
+    /// [`BookError`] if nothing was recorded, or if the result is unknown.
+    pub async fn record_payments(
+        &self,
+        found: &[(&Payment, OrderStatus)],
+        by: &Actor,
+        trace: Option<&TraceParent>,
+    ) -> BookResult<PaymentOutcome> {
+        let statuses: FirstStatement<(&Payment, OrderStatus)> = (SET_STATUSES, |found| {
+            vec![
+                Box::new(found.iter().map(|(payment, _)| payment.id.as_str()).collect::<Vec<_>>()),
+                Box::new(found.iter().map(|(_, status)| status.as_str()).collect::<Vec<_>>()),
+                Box::new("status reported by the shop"),
+                Box::new(found.iter().map(|(payment, _)| &payment.receipt.transaction_id).collect::<Vec<_>>()),
+                Box::new(vec![None::<&str>; found.len()]),
+            ]
         });
-        self.change_statuses(&changes.collect::<Vec<_>>(), "status reported by the shop").await
+        let columns = pay::columns_of(by, trace, |(payment, _): &(&Payment, OrderStatus)| payment);
+        let paid = self.book.locks.run_after(Some(statuses), found, |(payment, _)| &payment.id, &pay::PAY, columns);
+        pay::reply(paid.await?)
     }
 
-    async fn change_statuses(&self, changes: &[StatusChange<'_>], reason: &str) -> Result<(), BookError> {
-        let ids: Vec<&str> = changes.iter().map(|change| change.id.as_str()).collect();
-        let statuses: Vec<&str> = changes.iter().map(|change| change.to.as_str()).collect();
-        let transactions: Vec<Option<&str>> = changes.iter().map(|change| change.transaction_id).collect();
-        let expected: Vec<Option<&str>> = changes.iter().map(|change| change.from.map(OrderStatus::as_str)).collect();
-        self.execute(include_str!("set_statuses.sql"), &[&ids, &statuses, &reason, &transactions, &expected]).await
+    async fn change_statuses(
+        &self,
+        orders: &[(OrderId, OrderStatus, OrderStatus)],
+        reason: &str,
+    ) -> Result<(), BookError> {
+        let ids: Vec<&str> = orders.iter().map(|(id, ..)| id.as_str()).collect();
+        let expected: Vec<&str> = orders.iter().map(|(_, from, _)| from.as_str()).collect();
+        let statuses: Vec<&str> = orders.iter().map(|(.., to)| to.as_str()).collect();
+        let transactions = vec![None::<&str>; orders.len()];
+        self.execute(SET_STATUSES, &[&ids, &statuses, &reason, &transactions, &expected]).await
     }
 
     /// Returns the orders of those payments whose transaction is refunded or pays another trade. Such a payment does

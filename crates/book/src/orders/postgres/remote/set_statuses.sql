@@ -30,6 +30,8 @@ changed as (
       and case
           when before.transaction_id is null then before.status <> before.reported
           when before.reported = 'pending' then before.status <> 'pending' and o.transaction_id is distinct from before.transaction_id
+              -- The row of an order that was paid so long ago replaces one that was deleted, whose payment was announced.
+              and (before.status = 'paid' and o.payment_deadline < (select pruned_before from order_policy where is_only)) is not true
           when before.reported = 'paid' then before.status = 'pending' or (before.status = 'paid' and o.transaction_id is null)
           else before.status = 'pending'
       end

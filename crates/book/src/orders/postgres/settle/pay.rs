@@ -31,22 +31,32 @@ pub(crate) fn columns<'a>(
     by: &'a Actor,
     trace: Option<&'a TraceParent>,
 ) -> impl for<'w> Fn(&'w [Payment]) -> Columns<'w> {
+    columns_of(by, trace, |payment| payment)
+}
+
+/// As [`columns`], for items that have a payment each.
+pub(crate) fn columns_of<T>(
+    by: &Actor,
+    trace: Option<&TraceParent>,
+    payment: fn(&T) -> &Payment,
+) -> impl for<'w> Fn(&'w [T]) -> Columns<'w> {
     let (by, trace) = (by.name.clone(), trace.map(|trace| trace.as_str().to_owned()));
-    move |payments: &[Payment]| {
-        let texts = |of: fn(&Payment) -> &str| Box::new(payments.iter().map(of).collect::<Vec<&str>>());
+    move |items: &[T]| {
+        let payments = || items.iter().map(payment);
+        let texts = |of: fn(&Payment) -> &str| Box::new(payments().map(of).collect::<Vec<&str>>());
         vec![
             texts(|payment| payment.id.as_str()),
             texts(|payment| &payment.receipt.transaction_id),
-            Box::new(payments.iter().map(|payment| payment.receipt.paid_at).collect::<Vec<Option<OffsetDateTime>>>()),
-            Box::new(payments.iter().map(Payment::idempotency_key).collect::<Vec<String>>()),
+            Box::new(payments().map(|payment| payment.receipt.paid_at).collect::<Vec<Option<OffsetDateTime>>>()),
+            Box::new(payments().map(Payment::idempotency_key).collect::<Vec<String>>()),
             texts(|payment| &payment.gateway),
             texts(|payment| &payment.trade_no),
-            Box::new(payments.iter().map(|payment| payment.receipt.amount.minor).collect::<Vec<i64>>()),
+            Box::new(payments().map(|payment| payment.receipt.amount.minor).collect::<Vec<i64>>()),
             texts(|payment| &payment.receipt.amount.currency),
             texts(|payment| &payment.refund_no),
             Box::new(by.clone()),
             Box::new(trace.clone()),
-            Box::new(payments.iter().map(|payment| payment.receipt.combined).collect::<Vec<bool>>()),
+            Box::new(payments().map(|payment| payment.receipt.combined).collect::<Vec<bool>>()),
         ]
     }
 }

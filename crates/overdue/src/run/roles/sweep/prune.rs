@@ -47,11 +47,8 @@ async fn prune(client: &Client, keep: Duration, metrics: &WorkerMetrics) -> Resu
     if report.rows.values().any(|rows| *rows > 0) {
         tracing::info!(rows = ?report.rows, ended_before = %report.ended_before, "deleted the records of old orders");
     }
-    if report.referenced > 0 {
-        tracing::warn!(
-            orders = report.referenced,
-            "old orders stay, because foreign keys of other tables refer to them"
-        );
+    if let Some(error) = &report.refusal {
+        tracing::warn!(orders = report.refused, error, "old orders stay, because the database refuses their deletion");
     }
     Ok(true)
 }
