@@ -1,5 +1,7 @@
 //! Orders that were settled long ago are deleted, and nothing else is.
 
+use std::time::Duration;
+
 use ::book::{OrderBook as _, PaymentOutcome};
 use serde_json::{Value, json};
 use tests::{ShopService, World, eventually};
@@ -158,6 +160,21 @@ async fn behind_views_only_overdues_records_go_and_no_old_payment_is_refunded_fo
     // A new message makes a worker find a payment of that time.
     let old = payment(&"1".parse().unwrap(), -100 * 24 * 60);
     assert_eq!(pay(&*world.book(), &[old]).await, [PaymentOutcome::Disputed]);
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn closes_go_first_but_orders_that_wait_for_a_gateway_do_not() {
+    let world = World::bare(&[]).await;
+    add_old_orders(&world, "select 'order_1'").await;
+    let sale = "insert into orders (id, amount_minor, currency, payment_deadline) select 'sale_' || n, 1, 'CNY', now() from generate_series(1, 500) n";
+    world.execute(sale).await;
+    let client = world.client(1, database::Purpose::Settle);
+    let mut pruning = ::book::Pruning::begin(&client, Duration::from_hours(24), false).await.unwrap();
+    assert!(tokio::time::timeout(Duration::from_secs(2), pruning.next_page()).await.is_err(), "it has not waited");
+    world.execute("insert into payments (order_id, gateway) values ('sale_1', 'wechat'); update orders set payment_deadline = now() where status = 'pending'").await;
+    let page = tokio::time::timeout(Duration::from_secs(50), pruning.next_page()).await;
+    assert_eq!(page.expect("it waits still").unwrap(), Some(5));
     world.close().await;
 }
 

@@ -38,7 +38,10 @@ impl Version {
 
     async fn starts(&self, world: &World) -> Process {
         let arguments = ["run", "--sweep-every", "1s", "--sweep-grace", "5s"];
-        let process = world.start_command(self.command(world, &arguments));
+        let mut command = self.command(world, &arguments);
+        // The version before ignores this, and must not park the reminders of this one.
+        command.env("OVERDUE_REMIND_BEFORE", "1s");
+        let process = world.start_command(command);
         process.says("running").await;
         process
     }
@@ -95,6 +98,8 @@ async fn two_versions_work_side_by_side_and_either_may_be_the_last() {
     before.does(&world, &["audit"]).await;
     this.does(&world, &["audit"]).await;
     assert_eq!(world.number("select count(*) from parked").await, 0);
+    let reminded = "select count(*) from order_trail where step = 'announced' and detail like '%order.expiring%'";
+    assert!(world.number(reminded).await > 0, "no reminder was published");
     println!("{} orders, all closed once; both versions find the books clean", orders.len());
     old.stop().await;
     world.close().await;

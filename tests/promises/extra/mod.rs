@@ -25,6 +25,7 @@ mod own_tables;
 mod parked;
 mod parking;
 mod payments;
+mod pruning;
 mod readiness;
 mod refunds;
 mod relaying;

@@ -49,13 +49,17 @@ const PARTS: &str = "
     where c.relkind = 'r' or p.isleaf
     order by t.place, p.relid";
 
-/// Selects true if many orders are past their deadline or about to be, as in a flash sale.
+/// Selects true if many orders wait for the database to close them, as after a flash sale. Orders that wait for a gateway
+/// do not count, because a large shop always has many.
 const IS_BUSY: &str = "
-    select count(*) = 1000 from (
-        select from orders
+    select count(*) >= 500
+    from (
+        select id from orders
         where status = 'pending'
           and payment_deadline between statement_timestamp() - interval '1 minute' and statement_timestamp()
-        limit 1000) due";
+        order by payment_deadline desc limit 1000) due
+    where not exists (select from payments p
+                      where p.order_id = due.id collate \"C\" and (p.state = 'open' and p.gateway <> 'none') is true offset 0)";
 
 /// Pause after a page, as a multiple of the time that it took.
 const REST_FACTOR: u32 = 9;

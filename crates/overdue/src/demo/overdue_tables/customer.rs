@@ -60,11 +60,15 @@ const LOOK_EVERY: Duration = Duration::from_millis(500);
 impl Customer {
     /// Creates the order and its trades.
     pub(super) async fn place_order(&self) -> Result<(), Failure> {
-        let (order, is_late) = (&self.order, matches!(self.delay, Delay::UntilClosed));
+        let order = &self.order;
         let mut connection = self.pool.get().await?;
-        let options =
-            OrderOptions { late_payments: is_late.then_some(LatePayments::Accept), ..OrderOptions::default() };
-        shop::create_with(&mut connection, order, &options).await?;
+        if matches!(self.delay, Delay::UntilClosed) {
+            let order = NewOrder { gateway: Some("wechat".to_owned()), ..order.clone() };
+            let options = OrderOptions { late_payments: Some(LatePayments::Accept), ..OrderOptions::default() };
+            shop::create_with(&mut connection, &order, &options).await?;
+            return Ok(());
+        }
+        shop::create(&mut connection, order).await?;
         for Trade { gateway, trade_no } in &self.trades {
             match shop::begin_prepay(&mut connection, &order.id, gateway, Some(trade_no)).await {
                 Ok(()) => {}
@@ -72,10 +76,8 @@ impl Customer {
                 Err(OrderError::Overdue { .. } | OrderError::NotPending { .. }) => return Ok(()),
                 Err(error) => return Err(error.into()),
             }
-            if !is_late {
-                self.gateway.ledger().open(trade_no, order.amount_minor, &order.currency);
-                shop::prepay_created(&mut connection, &order.id, gateway, Some(trade_no)).await?;
-            }
+            self.gateway.ledger().open(trade_no, order.amount_minor, &order.currency);
+            shop::prepay_created(&mut connection, &order.id, gateway, Some(trade_no)).await?;
         }
         Ok(())
     }
@@ -117,18 +119,12 @@ impl Customer {
 
     async fn pay_after_close(&self) -> Result<VisitOutcome, Failure> {
         tokio::time::sleep(self.order.payment_timeout).await;
-        let order = loop {
-            match shop::show(&mut *self.pool.get().await?, &self.order.id).await? {
-                order if order.status != OrderStatus::Pending.as_str() => break order,
-                _ => tokio::time::sleep(LOOK_EVERY).await,
-            }
-        };
-        // On a slow machine, the deadline may have passed before the payment could begin.
-        let Some(trade) = self.trades.first().filter(|_| !order.payments.is_empty()) else {
-            return Ok(VisitOutcome::TooLate);
-        };
-        self.gateway.ledger().open(&trade.trade_no, self.order.amount_minor, &self.order.currency);
-        self.gateway.ledger().pay(&trade.trade_no);
+        let NewOrder { id, amount_minor, currency, .. } = &self.order;
+        while shop::show(&mut *self.pool.get().await?, id).await?.status == OrderStatus::Pending.as_str() {
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
+        self.gateway.ledger().open(id.as_str(), *amount_minor, currency);
+        self.gateway.ledger().pay(id.as_str());
         Ok(VisitOutcome::PaidLate)
     }
 }

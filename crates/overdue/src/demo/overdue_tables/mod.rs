@@ -20,10 +20,8 @@ use crate::settings::ShopSettings;
 
 /// The shop's own service passes reminders on to customers. Orders last seconds, so Overdue waits as briefly before it
 /// queries a trade again that a gateway does not have.
-const NEEDS: Needs = Needs {
-    event: "order.expiring",
-    flags: &["--remind-before", "3s", "--gateway-not-found-gap", "500ms", "--gateway-look-again-after", "2s"],
-};
+const NEEDS: Needs =
+    Needs { event: "order.expiring", flags: &["--remind-before", "3s", "--gateway-look-again-after", "2s"] };
 
 /// Opens the shop, and reports what has become of its orders.
 pub(super) async fn play(args: &Args) -> Result<Report, Failure> {
