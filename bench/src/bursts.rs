@@ -132,7 +132,7 @@ impl Burst {
         stage.seed(Orders { armed: false, ..self.seed(deadline) }).await?;
         stage
             .world
-            .execute("insert into outbox (order_id, due_at) select id, payment_deadline from orders order by id")
+            .execute("insert into outbox (order_id, due_at) select id, payment_deadline from orders where id like 'o%' order by id")
             .await;
         stage.arm().await?;
         stage.settle_down().await?;

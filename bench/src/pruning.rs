@@ -14,6 +14,7 @@ const OLD_ORDERS: u32 = 300_000;
 
 const PRUNES: SweepWork = SweepWork { old_orders: OLD_ORDERS, settings: &["--keep-orders", "90days"] };
 const REMINDS: SweepWork = SweepWork { old_orders: OLD_ORDERS, settings: &["--remind-before", "5s"] };
+/// A sweep with its default settings.
 const IDLES: SweepWork = SweepWork { old_orders: OLD_ORDERS, settings: &["--sweep-every", "30s"] };
 
 pub(crate) async fn measure(

@@ -29,8 +29,8 @@ pub(crate) struct CreateOrder {
     /// Time until the payment deadline, in seconds: at most ten years, and 30 minutes by default.
     #[cfg_attr(test, schema(minimum = 1, maximum = 315619200))]
     pub(crate) payment_timeout_s: Option<u64>,
-    /// Seconds before the deadline at which the order gets the event `order.expiring`: a number, or a list of up to eight.
-    /// With null, it gets none. Default: `OVERDUE_REMIND_BEFORE`.
+    /// Seconds before the deadline at which the order gets the event `order.expiring`: a number, or a list of up to
+    /// eight. With null, it gets none. Default: `OVERDUE_REMIND_BEFORE`.
     #[serde(default, deserialize_with = "present")]
     pub(crate) remind_before_s: Option<RemindBefore>,
     /// Treatment of a payment that arrives after the order has closed. Default: `OVERDUE_LATE_PAYMENTS`.

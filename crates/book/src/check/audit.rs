@@ -62,7 +62,8 @@ const CHECKS: [(&str, &str, &str); 20] = [
          left join order_log l on l.order_id = o.id collate \"C\"
          where o.status = 'closed'
            -- The shop may have closed orders itself before the first start. Behind a view, an order outlives its log.
-           and (l.order_id is not null or coalesce(o.closed_at, o.created_at) >= (select greatest(f.at, p.at) from first_start f, pruned p))
+           and (l.order_id is not null
+                or coalesce(o.closed_at, o.created_at) >= (select greatest(f.at, p.at) from first_start f, pruned p))
          group by o.id
          having count(*) filter (where l.to_status = 'closed') - count(*) filter (where l.from_status = 'closed') <> 1
             -- The shop closes orders itself during a watch.
@@ -138,7 +139,8 @@ const CHECKS: [(&str, &str, &str); 20] = [
                             where p.order_id = l.order_id and p.state = 'paid'
                               and l.idempotency_key = 'payment:' || p.order_id || ':' || p.transaction_id)
                 or (select c.idempotency_key like 'payment-timeout:%' and c.operator is null from order_log c
-                    where c.order_id = l.order_id and c.to_status = 'closed' and c.id < l.id order by c.id desc limit 1) is not true)",
+                    where c.order_id = l.order_id and c.to_status = 'closed' and c.id < l.id
+                    order by c.id desc limit 1) is not true)",
     ),
     (
         "no_refund_of_paid",

@@ -58,7 +58,8 @@ impl LatePaymentRule {
         let register = "insert into order_policy (late_payments, late_payments_within, is_set_by_command)
                         values ($1, $2 * interval '1 second', $3)
                         on conflict (is_only) do update
-                        set late_payments = excluded.late_payments, late_payments_within = excluded.late_payments_within,
+                        set late_payments = excluded.late_payments,
+                            late_payments_within = excluded.late_payments_within,
                             is_set_by_command = excluded.is_set_by_command";
         let (within_s, is_command) = (self.within.as_secs_f64(), origin == RuleOrigin::Command);
         query_rows(client, register, &[&self.treatment.as_str(), &within_s, &is_command]).await.map(drop)

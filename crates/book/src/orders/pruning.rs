@@ -49,8 +49,8 @@ const PARTS: &str = "
     where c.relkind = 'r' or p.isleaf
     order by t.place, p.relid";
 
-/// Selects true if many orders wait for the database to close them, as after a flash sale. Orders that wait for a gateway
-/// do not count, because a large shop always has many.
+/// Selects true if many orders wait for the database to close them, as after a flash sale. Orders that wait for a
+/// gateway do not count, because a large shop always has many.
 const IS_BUSY: &str = "
     select count(*) >= 500
     from (
@@ -59,7 +59,8 @@ const IS_BUSY: &str = "
           and payment_deadline between statement_timestamp() - interval '1 minute' and statement_timestamp()
         order by payment_deadline desc limit 1000) due
     where not exists (select from payments p
-                      where p.order_id = due.id collate \"C\" and (p.state = 'open' and p.gateway <> 'none') is true offset 0)";
+                      where p.order_id = due.id collate \"C\"
+                        and (p.state = 'open' and p.gateway <> 'none') is true offset 0)";
 
 /// Pause after a page, as a multiple of the time that it took.
 const REST_FACTOR: u32 = 9;
@@ -78,7 +79,8 @@ impl Pruning {
     /// Begins a run for orders that ended longer ago than `keep`, which must be a day or more.
     ///
     /// # Errors
-    /// [`BookError`] if the database cannot be queried, or if the clocks differ: by a wrong one, any order could be old.
+    /// [`BookError`] if the database cannot be queried, or if the clocks differ: by a wrong one, any order could be
+    /// old.
     pub async fn begin(client: &Client, keep: Duration, is_dry_run: bool) -> Result<Self, BookError> {
         let ended_before = DatabaseClock::default().query(client).await?.now() - keep;
         let (mut parts, mut rows) = (Vec::new(), BTreeMap::new());

@@ -1,8 +1,8 @@
 //! Reminders before the deadline. A search adds a row for each reminder shortly before its time. A process claims the
 //! row, checks the order and its trades, and ends the row together with the event.
 //!
-//! Reminders are no messages in lanes, because their times follow from deadlines that may change, and because a worker of
-//! an older version would park such a message.
+//! Reminders are no messages in lanes, because their times follow from deadlines that may change, and because a worker
+//! of an older version would park such a message.
 
 use std::time::Duration;
 

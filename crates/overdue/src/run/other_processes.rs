@@ -9,8 +9,8 @@ use database::Client;
 const READ_EVERY: Duration = Duration::from_millis(500);
 
 /// Returns a process that runs while `differs` returns true, among those for which `counts` does. The heartbeat of one
-/// that was killed stays for some seconds, so this waits until each has either sent another one or become silent. Silent
-/// ones get the time `patience` to send one.
+/// that was killed stays for some seconds, so this waits until each has either sent another one or become silent.
+/// Silent ones get the time `patience` to send one.
 pub(super) async fn conflicting_process<F: Future<Output = Result<bool, BookError>>>(
     client: &Client,
     patience: Duration,

@@ -9,8 +9,8 @@ use super::duration::{HumanDuration, positive};
 /// Settings for payments that arrive after the close.
 #[derive(Debug, Clone, Copy, Args)]
 pub(crate) struct LatePaymentSettings {
-    /// `refund` a payment whose order has closed, or `accept` it if the stock is still available. All processes need the
-    /// same value
+    /// `refund` a payment whose order has closed, or `accept` it if the stock is still available. All processes need
+    /// the same value
     #[arg(long, env = "OVERDUE_LATE_PAYMENTS", default_value_t = LatePaymentRule::default().treatment, value_name = "refund|accept")]
     late_payments: LatePayments,
     /// Time after the close within which a payment must be made to be accepted. All processes need the same value

@@ -25,8 +25,8 @@ pub(super) async fn ahead(reminders: &Reminders, times: &ReminderTimes) {
     }
 }
 
-/// Reads all orders again whose reminder time has come, and deletes old reminders. That finds orders that appeared behind
-/// the other search, for example because they were found late in a shop's tables.
+/// Reads all orders again whose reminder time has come, and deletes old reminders. That finds orders that appeared
+/// behind the other search, for example because they were found late in a shop's tables.
 pub(super) async fn behind(reminders: &Reminders, times: &ReminderTimes) {
     let (mut took, warnings) = (Duration::ZERO, Throttle::default());
     loop {

@@ -50,7 +50,7 @@ pub(crate) struct Roles {
     _tidying: Option<AbortOnDropHandle<()>>,
 }
 
-/// Connections for storing the way of orders, and for deleting old rows.
+/// Connections for storing the way of orders, for reminders, and for deleting old rows.
 const STEP_LOG_CONNECTIONS: usize = 1;
 
 /// Connections for heartbeats, health and samples.
@@ -79,9 +79,9 @@ impl Roles {
             tasks.spawn(accounts::follow(vitals.clone(), context.gateways.clone(), shutdown.clone()));
             tasks.spawn_fallible(late_payments::follow(vitals.clone(), settings.late_payments, shutdown.clone()));
         }
-        if let (Mode::Closing, Some(Books { client, orders, .. })) = (context.mode(), books.clone()) {
+        if let (Mode::Closing, Some(Books { orders, .. })) = (context.mode(), books.clone()) {
             let (times, gateways) = (settings.reminders.times()?, context.gateways.clone());
-            tasks.spawn(send_reminders(Reminders::new(client), times, orders, gateways, shutdown.clone()));
+            tasks.spawn(send_reminders(Reminders::new(steps.clone()), times, orders, gateways, shutdown.clone()));
         }
         let is_checked = context.is_broker_checked.clone();
         if let Some(requirements) = context.unchecked_broker.take() {

@@ -13,8 +13,8 @@ use crate::run::context::Context;
 use crate::run::tasks::Tasks;
 
 /// Starts the role that closes overdue orders, and fires timers, whose message was lost. It also finds the orders in tables
-/// of the shop, and those of a watch, and deletes old orders. The returned task settles stock and deletes other old rows
-/// over the client `tidy`, until it is dropped.
+/// of the shop, and those of a watch, and deletes old orders. The returned task settles stock and deletes other old
+/// rows over the client `tidy`, until it is dropped.
 pub(super) fn start(context: &Context<'_>, books: &Books, tidy: Client, tasks: &mut Tasks) -> AbortOnDropHandle<()> {
     let Books { client, mut orders, timers } = books.clone();
     if context.mode() == Mode::Watching {

@@ -1,4 +1,5 @@
-//! Searches for orders that the leader of the sweep makes: in tables of the shop, for reminders, for a watch, and after its end.
+//! Searches for orders that the leader of the sweep makes: in tables of the shop, for reminders, for a watch, and after
+//! its end.
 
 use std::sync::Arc;
 use std::time::Duration;
