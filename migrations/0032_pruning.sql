@@ -130,6 +130,14 @@ end
 $$;
 comment on function overdue_prune is 'Reads the next page of a table or partition, and deletes the records of its orders that ended before this time.';
 
+-- Without `is true`, a plan that was made for few pending orders reads all of them for each deleted item.
+do $$
+begin
+    execute replace(pg_get_functiondef('overdue_items_deleted'::regproc),
+        $t$where o.status::text = 'pending'$t$, $t$where (o.status::text = 'pending') is true$t$);
+end
+$$;
+
 do $$
 declare
     name text;

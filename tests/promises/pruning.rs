@@ -178,6 +178,24 @@ async fn closes_go_first_but_orders_that_wait_for_a_gateway_do_not() {
     world.close().await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn deleting_does_not_read_the_pending_orders_for_each_old_one() {
+    let world = World::bare(&[]).await;
+    add_old_orders(&world, "select 'old_' || generate_series(1000, 3000)").await;
+    world
+        .execute(
+            "alter table orders set (autovacuum_enabled = false); analyze;
+             insert into orders (id, amount_minor, currency, payment_deadline)
+                 select 'sale_' || n, 1, 'CNY', now() + '1 day' from generate_series(1, 2000) n",
+        )
+        .await;
+    let client = world.client(1, database::Purpose::Settle);
+    let mut pruning = ::book::Pruning::begin(&client, Duration::from_hours(24), false).await.unwrap();
+    let (rows, entries) = tests::read_by(&world, &client, "orders", pruning.next_page()).await;
+    assert!(pruning.report().rows["orders"] > 0 && rows + entries < 1000, "{rows} rows and {entries} entries");
+    world.close().await;
+}
+
 /// Alipay notifies again months after a payment, when the time for refunds ends.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_of_a_shop_whose_records_are_deleted_is_not_announced_as_paid_again() {
