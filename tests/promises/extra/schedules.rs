@@ -471,7 +471,9 @@ async fn decide(world: &World) {
     let free: Vec<String> = sqlx::query_scalar(
         "select id from orders o where status = 'pending' and amount_minor = 0
          and (not exists (select from payments p where p.order_id = o.id and p.state = 'open')
-              or exists (select from parked p where o.id = any (p.orders) and p.reason = 'nothing_to_pay'))
+              or exists (select from parked p where o.id = any (p.orders) and p.reason = 'nothing_to_pay')
+              -- A parked message that has several orders keeps its first reason.
+              or exists (select from order_trail t where t.subject = o.id and t.detail like 'parked (nothing_to_pay)%'))
          and not exists (select from refunds r where r.order_id = o.id and r.state = 'needs_person')",
     )
     .fetch_all(&mut *connection)
