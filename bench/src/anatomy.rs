@@ -123,7 +123,7 @@ async fn close(servers: &Servers, count: u32, without: &Without) -> Result<f64> 
         stage.world.execute(statements).await;
     }
     stage.settle_down().await?;
-    let statements = book::order_statements();
+    let statements = store::order_statements();
     let text = |name| statements.iter().find(|(is, _)| *is == name).map(|(_, text)| *text).context("a statement");
     let (lock, load) = (text("lock")?, text("load")?);
     let close = match without {

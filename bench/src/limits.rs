@@ -5,7 +5,6 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use book::{Actor, CloseRequest, ItemReply};
 use futures_util::StreamExt;
 use futures_util::future::try_join_all;
 use lapin::options::{BasicAckOptions, BasicConsumeOptions, BasicPublishOptions, BasicQosOptions};
@@ -14,6 +13,7 @@ use lapin::{BasicProperties, Confirmation};
 use order::{Deadline, OrderId};
 use sqlx::postgres::PgPoolOptions;
 use sqlx::{Connection as _, PgConnection};
+use store::{Actor, CloseRequest, ItemReply};
 use time::OffsetDateTime;
 
 use crate::amqp::channel;
@@ -26,7 +26,7 @@ pub(crate) const BATCH: u32 = 4096;
 /// Closes all orders by the product's own settle statement and nothing else; orders a second.
 pub(crate) async fn settle(stage: &Stage, orders: Orders<'_>) -> Result<f64> {
     let next = AtomicU32::new(0);
-    let book = stage.world.book();
+    let store = stage.world.store();
     let actor = Actor::on_timeout("worker");
     let begun = Instant::now();
     let connection = async || {
@@ -37,7 +37,7 @@ pub(crate) async fn settle(stage: &Stage, orders: Orders<'_>) -> Result<f64> {
                 Ok(CloseRequest { id, deadline, revision: None, payments: Vec::new(), recheck: None })
             };
             let closings: Vec<CloseRequest> = batch.map(closing).collect::<Result<_, order::BadOrderId>>()?;
-            let replies = book.settle(&closings, &actor, None).await?.items;
+            let replies = store.settle(&closings, &actor, None).await?.items;
             let closed = replies.values().filter(|item| matches!(item, ItemReply::Done(_))).count();
             ensure!(closed == closings.len(), "only {closed} of {} were closed", closings.len());
         }
@@ -50,12 +50,12 @@ pub(crate) async fn settle(stage: &Stage, orders: Orders<'_>) -> Result<f64> {
 /// Loads all orders by the product's own query and nothing else; orders a second.
 pub(crate) async fn load(stage: &Stage, orders: Orders<'_>) -> Result<f64> {
     let next = AtomicU32::new(0);
-    let book = stage.world.book();
+    let store = stage.world.store();
     let begun = Instant::now();
     let connection = async || {
         while let Some(batch) = next_batch(&next, &orders) {
             let ids = batch.map(|number| OrderId::new(&orders.id(number))).collect::<Result<Vec<_>, _>>()?;
-            ensure!(book.load(&ids, None).await?.items.len() == ids.len(), "orders are missing");
+            ensure!(store.load(&ids, None).await?.items.len() == ids.len(), "orders are missing");
         }
         Ok(())
     };

@@ -25,7 +25,7 @@ public final class Shop {
     private final Signatures signatures;
     private final Orders orders;
     private final Timeouts timeouts;
-    /** Name of the contract rule that the shop breaks on purpose, to show that `overdue book verify` detects it. */
+    /** Name of the contract rule that the shop breaks on purpose, to show that `overdue shop verify` detects it. */
     private final String fault;
     private final boolean probes;
     private final int itemsMax;

@@ -1,4 +1,4 @@
-//! The shop in Java: proved by `overdue book verify`, found out where it breaks a rule, and in business while its parts are killed.
+//! The shop in Java: proved by `overdue shop verify`, found out where it breaks a rule, and in business while its parts are killed.
 
 use std::time::{Duration, Instant};
 
@@ -59,7 +59,7 @@ impl Shop {
 
     /// The names of the checks that have not passed.
     async fn verify(&self, world: &World) -> Vec<String> {
-        let mut command = world.command(&["book", "verify", "--json"]);
+        let mut command = world.command(&["shop", "verify", "--json"]);
         let output = command.envs(self.environment()).output().await.expect("the program runs");
         let checks: Vec<Value> = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
         let bad: Vec<&Value> = checks.iter().filter(|check| check["verdict"] != "passed").collect();

@@ -12,10 +12,10 @@
 //! | [`Protocol::after_end`] | `TradeRules::after_end` (crate `worker`) |
 //! | [`TradeAnswer`], [`TradeQuery`] | `TradeAnswer`, `TradeQuery` (crate `worker`) |
 //! | [`Protocol::call`] | `run_close_protocol` (crate `worker`) |
-//! | [`World::close_here`], [`World::pay_here`] | `close_orders.sql`, `record_payments.sql` (crate `book`) |
-//! | [`World::note`] | `trade_notes.sql` (crate `book`) |
+//! | [`World::close_here`], [`World::pay_here`] | `close_orders.sql`, `record_payments.sql` (crate `store`) |
+//! | [`World::note`] | `trade_notes.sql` (crate `store`) |
 //! | [`World::ended`], [`Action::Begin`], [`Action::Replace`] | triggers of the database: `overdue_order_ended`, `overdue_payment_written`, `overdue_payment_replaced` |
-//! | [`Action::Sweep`] | `Sweep` (crate `worker`), `open_payments.sql` (crate `book`) |
+//! | [`Action::Sweep`] | `Sweep` (crate `worker`), `open_payments.sql` (crate `store`) |
 //! | [`Action::Notify`] | `Notifications::take` (crate `worker`) |
 //! | [`Action::Refund`] | `Refunder` (crate `worker`) |
 //! | [`Gateway`] | WeChat Pay: pay and close exclude each other |
@@ -48,7 +48,7 @@ enum Scenario {
     TwoAttempts,
     /// The shop cancels the order, or has it paid otherwise, with two attempts open perhaps, and a message is lost.
     Ended,
-    /// The book knows no payment: the order is paid at the default gateway, of which one worker has no settings.
+    /// The store knows no payment: the order is paid at the default gateway, of which one worker has no settings.
     ByDefault,
 }
 
@@ -171,7 +171,7 @@ fn what_the_model_mirrors_exists() {
     let rows = include_str!("lib.rs").lines().filter_map(|line| line.strip_prefix("//! | [")?.split_once(" | "));
     let names: Vec<&str> = rows.flat_map(|(_, there)| there.split('`').skip(1).step_by(2)).collect();
     assert!(names.len() > 12, "{names:?}");
-    for name in names.iter().filter(|name| !["broker", "worker", "book"].contains(name)) {
+    for name in names.iter().filter(|name| !["broker", "worker", "store"].contains(name)) {
         assert!(exists(name), "{name} is gone; the table of the model names it still");
     }
     assert!(!exists("PlanRules::plan_orders_of_nobody"), "the test can tell");

@@ -1,8 +1,8 @@
 //! What workers, sweep, customers and the shop do in the model.
 
 use order::{
-    CloseRules, Decision, GatewayAnswer, Heard, OrderStatus, PaymentFacts, PaymentState, Prepay, Step, TradeState,
-    Verdict, decide, next_step,
+    CloseRules, Decision, GatewayAnswer, GatewayReport, OrderStatus, PaymentFacts, PaymentState, Prepay, Step,
+    TradeState, Verdict, decide, next_step,
 };
 use stateright::{Model, Property};
 
@@ -164,8 +164,8 @@ impl Worker {
 }
 
 impl TradeAnswer {
-    fn heard(&self) -> Heard<'_> {
-        Heard { payment: &self.query.facts, verdict: &self.verdict }
+    fn heard(&self) -> GatewayReport<'_> {
+        GatewayReport { payment: &self.query.facts, verdict: &self.verdict }
     }
 
     /// Whether the gateway has shown the trade.
@@ -195,7 +195,7 @@ impl Protocol {
             matches!(answer.verdict, Verdict::Paid(_)) || facts.payments.iter().any(same)
         };
         let answers: Vec<TradeAnswer> = answers.into_iter().filter(holds).collect();
-        let heard: Vec<Heard<'_>> = answers.iter().map(TradeAnswer::heard).collect();
+        let heard: Vec<GatewayReport<'_>> = answers.iter().map(TradeAnswer::heard).collect();
         let decision = decide(Some(&facts), &heard, now());
         let next = match decision {
             Decision::Ask(_) if self.mistake == Mistake::LocalFirst && facts.status == OrderStatus::Pending => {
@@ -545,7 +545,7 @@ impl Model for Protocol {
             Action::Write(worker) => self.write(&mut world, worker),
             Action::Ack(worker) => {
                 let At::Done { again, look_again } = world.workers[worker].at else { return None };
-                // A sweep sends nothing: it comes again by itself, and the book arms the second look.
+                // A sweep sends nothing: it comes again by itself, and the store arms the second look.
                 world.messages += u8::from(again && world.workers[worker].message);
                 world.look_again |= look_again;
                 world.workers[worker] = Worker { message: false, at: At::Idle };

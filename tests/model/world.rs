@@ -1,4 +1,4 @@
-//! The world of the model: the order, its trades at gateways, and what the book keeps of them.
+//! The world of the model: the order, its trades at gateways, and what the store keeps of them.
 
 use std::time::Duration;
 

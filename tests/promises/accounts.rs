@@ -180,8 +180,8 @@ async fn a_notification_that_comes_again_after_a_change_of_account_refunds_nothi
     };
     let database = world.client(2, Purpose::Shop);
     let register = async |gateways: &Gateways| {
-        assert_eq!(book::register_gateways(&database, &gateways.entries(), Some("http")).await.unwrap(), []);
-        gateways.assign(&book::registered_gateways(&database).await.unwrap(), &[]);
+        assert_eq!(store::register_gateways(&database, &gateways.entries(), Some("http")).await.unwrap(), []);
+        gateways.assign(&store::registered_gateways(&database).await.unwrap(), &[]);
     };
     let (paid, late) = (order(&world, &old, "paid-before").await, order(&world, &old, "late-before").await);
     let before = Gateways::new([("http".to_owned(), client(&old, "127.0.0.1"))].into(), impatient());

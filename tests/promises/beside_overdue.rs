@@ -3,7 +3,6 @@
 
 use std::time::Duration;
 
-use book::PaymentOutcome;
 use database::Purpose;
 use gateway_sim::Call::{Close, Query, Refund};
 use gateway_sim::{Mishap, Simulator, State};
@@ -11,6 +10,7 @@ use order::{Money, OrderId};
 use payment::{PaymentGateway as _, RefundRequest};
 use serde_json::{Value, json};
 use shop::{NewOrder, Order};
+use store::PaymentOutcome;
 use tests::{World, eventually, gateways, impatient, simulator, wechat};
 use worker::{GatewaySettings, NotificationOutcome, PipelineSettings};
 
@@ -207,7 +207,7 @@ async fn the_first_payment_of_an_order_is_queried_although_only_the_second_is_on
     let (world, simulator) = scene().await;
     let gateways = gateways(&simulator, impatient());
     let client = world.client(1, Purpose::Shop);
-    assert_eq!(book::register_gateways(&client, &gateways.entries(), Some("wechat")).await.unwrap(), []);
+    assert_eq!(store::register_gateways(&client, &gateways.entries(), Some("wechat")).await.unwrap(), []);
     let new = |id: &str| NewOrder {
         id: OrderId::new(id).unwrap(),
         amount_minor: 1999,

@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-use book::{
-    Actor, BookError, CloseRequest, EarlyTimeout, FireRequest, ItemReply, OrderLocation, SweepLock, Timers,
-    register_order_location,
-};
 use database::Purpose;
 use order::{Deadline, OrderId, TimeoutId, TimeoutKind, TimerState};
 use reqwest::StatusCode;
 use shop::OrderError;
 use sqlx::{Connection, PgConnection};
+use store::{
+    Actor, CloseRequest, EarlyTimeout, FireRequest, ItemReply, OrderLocation, StoreError, SweepLock, Timers,
+    register_order_location,
+};
 use tests::{World, eventually};
 use time::OffsetDateTime;
 
@@ -38,8 +38,8 @@ async fn set_clock(world: &World, ahead_s: i32) {
 }
 
 #[track_caller]
-fn names_both_clocks<T>(result: Result<T, BookError>) {
-    let Err(BookError::Unavailable(text)) = result else { panic!("the clocks differ") };
+fn names_both_clocks<T>(result: Result<T, StoreError>) {
+    let Err(StoreError::Unavailable(text)) = result else { panic!("the clocks differ") };
     assert!(text.contains("database's clock shows") && text.contains("this process"), "{text}");
 }
 
@@ -52,11 +52,11 @@ async fn no_statement_settles_anything_while_the_clocks_differ() {
     let due = world.overdue_order("tea").await;
     let later = world.order("tea", HOUR).await;
     arm(&world, "receipt:1", Duration::ZERO).await;
-    let (book, client) = (world.book(), world.client(2, Purpose::Settle));
+    let (store, client) = (world.store(), world.client(2, Purpose::Settle));
     let mut shop = PgConnection::connect(&world.database_url).await.unwrap();
     let (timers, by) = (Timers::new(client.clone()), Actor::on_timeout("test"));
     let ids: [OrderId; 2] = [due.id.clone(), later.id.clone()];
-    let loaded = book.load(&ids, None).await.unwrap();
+    let loaded = store.load(&ids, None).await.unwrap();
     assert_eq!(loaded.items.len(), 2);
     let close =
         [CloseRequest { id: due.id.clone(), deadline: due.deadline, revision: None, payments: vec![], recheck: None }];
@@ -72,13 +72,13 @@ async fn no_statement_settles_anything_while_the_clocks_differ() {
     let rows = world.number("select count(*) from outbox").await;
     for ahead_s in [7200, -7200, 301, -301] {
         set_clock(&world, ahead_s).await;
-        names_both_clocks(book.settle(&close, &by, None).await);
-        names_both_clocks(book.close_due(&ids, &by, None).await);
+        names_both_clocks(store.settle(&close, &by, None).await);
+        names_both_clocks(store.close_due(&ids, &by, None).await);
         names_both_clocks(timers.fire(&fire, None).await);
-        names_both_clocks(book.return_to_outbox(&early).await);
-        names_both_clocks(book.load(&ids, None).await);
+        names_both_clocks(store.return_to_outbox(&early).await);
+        names_both_clocks(store.load(&ids, None).await);
         names_both_clocks(timers.load(&[id("receipt:1")]).await);
-        names_both_clocks(book.ready().await);
+        names_both_clocks(store.ready().await);
         names_both_clocks(SweepLock::acquire(&client).await);
         names_both_clocks(register_order_location(&client, OrderLocation::Database).await);
         if ahead_s == 7200 {
@@ -94,7 +94,7 @@ async fn no_statement_settles_anything_while_the_clocks_differ() {
     }
     // Clocks that are some minutes apart are no fault.
     set_clock(&world, 290).await;
-    let closed = book.settle(&close, &by, None).await.unwrap();
+    let closed = store.settle(&close, &by, None).await.unwrap();
     assert!(matches!(closed.items[&due.id], ItemReply::Done(_)), "{closed:?}");
     assert!(matches!(timers.fire(&fire, None).await.unwrap().items[&id("receipt:1")], ItemReply::Done(_)));
     assert!(SweepLock::acquire(&client).await.unwrap().is_some());
@@ -109,16 +109,16 @@ async fn a_reply_without_rows_has_the_latest_known_time() {
     world.stock("tea", 10).await;
     let order = world.overdue_order("tea").await;
     let ids = [order.id.clone()];
-    let (book, timers) = (world.book(), Timers::new(world.client(1, Purpose::Settle)));
+    let (store, timers) = (world.store(), Timers::new(world.client(1, Purpose::Settle)));
     let holder = world.lock(&order.id).await;
     let close =
         [CloseRequest { id: order.id, deadline: order.deadline, revision: None, payments: vec![], recheck: None }];
     let by = Actor::on_timeout("test");
     let times = [
-        book.close_due(&ids, &by, None).await.unwrap().time,
-        book.settle(&close, &by, None).await.unwrap().time,
-        book.pay(&[], &by, None).await.unwrap().time,
-        book.load(&[], None).await.unwrap().time,
+        store.close_due(&ids, &by, None).await.unwrap().time,
+        store.settle(&close, &by, None).await.unwrap().time,
+        store.pay(&[], &by, None).await.unwrap().time,
+        store.load(&[], None).await.unwrap().time,
         timers.load(&[]).await.unwrap().time,
         timers.fire(&[], None).await.unwrap().time,
         timers.command(&[], None).await.unwrap().time,

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use book::{Actor, CloseRequest, GatewayEntry, ItemReply, LoadedOrder};
 use database::Purpose;
 use lapin::BasicProperties;
+use store::{Actor, CloseRequest, GatewayEntry, ItemReply, LoadedOrder};
 use tests::{World, eventually};
 use worker::PipelineSettings;
 
@@ -50,10 +50,10 @@ async fn only_due_orders_that_nobody_pays_close_without_being_loaded() {
     world.execute(&format!("insert into payments (order_id, gateway) values ('{}', 'wechat')", at_gateway.id)).await;
     let ids = [&due, &waiting, &paid, &at_gateway].map(|order| order.id.clone());
 
-    let closed = world.book().close_due(&ids, &Actor::on_timeout("worker"), None).await.unwrap();
+    let closed = world.store().close_due(&ids, &Actor::on_timeout("worker"), None).await.unwrap();
     assert_eq!(closed.items.keys().collect::<Vec<_>>(), [&due.id]);
     // The same key as for an order that was loaded, so that both ways exclude each other.
-    let deadline = world.book().load(std::slice::from_ref(&due.id), None).await.unwrap().items.remove(&due.id);
+    let deadline = world.store().load(std::slice::from_ref(&due.id), None).await.unwrap().items.remove(&due.id);
     let Some(ItemReply::Done(LoadedOrder { facts, .. })) = deadline else { panic!("{deadline:?}") };
     let request =
         CloseRequest { id: due.id, deadline: facts.deadline, revision: None, payments: Vec::new(), recheck: None };
@@ -71,10 +71,10 @@ async fn an_order_of_the_default_gateway_does_not_close_without_being_loaded() {
     world.stock("tea", 10).await;
     let accounts = vec!["a".to_owned()];
     let gateway = GatewayEntry { name: "wechat".to_owned(), accounts, trade_numbers: None, currencies: None };
-    let registered = book::register_gateways(&world.client(1, Purpose::Shop), &[gateway], Some("wechat")).await;
+    let registered = store::register_gateways(&world.client(1, Purpose::Shop), &[gateway], Some("wechat")).await;
     assert_eq!(registered.unwrap(), []);
     let due = world.overdue_order("tea").await;
-    let closed = world.book().close_due(std::slice::from_ref(&due.id), &Actor::on_timeout("worker"), None).await;
+    let closed = world.store().close_due(std::slice::from_ref(&due.id), &Actor::on_timeout("worker"), None).await;
     assert!(closed.unwrap().items.is_empty(), "its gateway was not queried");
     assert_eq!(world.status(&due.id).await, "pending");
     world.close().await;
@@ -95,7 +95,7 @@ async fn an_order_whose_refund_needs_a_person_does_not_close_without_being_loade
             ))
             .await;
     }
-    let closed = world.book().close_due(&[kept, back.clone()], &Actor::on_timeout("worker"), None).await.unwrap();
+    let closed = world.store().close_due(&[kept, back.clone()], &Actor::on_timeout("worker"), None).await.unwrap();
     assert_eq!(closed.items.keys().collect::<Vec<_>>(), [&back]);
     world.close().await;
 }

@@ -78,7 +78,7 @@ async fn an_audit_has_no_statement_timeout() {
              insert into all_timers (kind, subject, due_at) values ('receipt', '1', now() + interval '1 day')",
         )
         .await;
-    let audit = book::audit(&world.client(1, Purpose::Shop), Duration::ZERO).await.unwrap();
+    let audit = store::audit(&world.client(1, Purpose::Shop), Duration::ZERO).await.unwrap();
     assert_eq!(audit.checks.iter().find(|check| check.name == "overdue_timers").unwrap().violations, 0);
     world.close().await;
 }
@@ -98,7 +98,7 @@ async fn the_advice_about_lost_and_hidden_rows_and_refused_orders_ends_them() {
     let client = world.client(1, Purpose::Shop);
     let hidden = format!("row security hides rows of public.payments from the user {user}");
     for problem in ["a crash of the server empties it", hidden.as_str(), "may insert orders, but not"] {
-        let flaws = async || book::flaws(&client).await.unwrap();
+        let flaws = async || store::flaws(&client).await.unwrap();
         let found = flaws().await.into_iter().find(|flaw| flaw.problem.contains(problem)).expect(problem);
         world.execute(found.advice.split('`').nth(1).unwrap()).await;
         assert!(flaws().await.iter().all(|flaw| !flaw.problem.contains(problem)), "{found:?}");
@@ -113,7 +113,7 @@ async fn roles_that_only_another_database_uses_lack_no_rights() {
     let world = World::bare(&[]).await;
     let create = "do $$ begin create role overdue_mirror; exception when duplicate_object then null; end $$";
     world.execute(create).await;
-    let flaws = book::flaws(&world.client(1, Purpose::Shop)).await.unwrap();
+    let flaws = store::flaws(&world.client(1, Purpose::Shop)).await.unwrap();
     assert!(!flaws.iter().any(|flaw| flaw.object == "role overdue_mirror"), "{flaws:?}");
     world.close().await;
 }

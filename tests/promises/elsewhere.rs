@@ -3,19 +3,19 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use book::{Actor, BookError, CloseRequest, ItemReply, OrderBook, RemoteOrderTable};
 use database::{Client, Purpose};
 use lapin::BasicProperties;
 use order::OrderId;
-use remote::{RemoteBook, ShopServiceSettings};
+use remote::{RemoteStore, ShopServiceSettings};
 use secrecy::SecretString;
 use serde_json::{Value, json};
 use signed::{Environment, RandomNonce, SystemClock};
+use store::{Actor, CloseRequest, ItemReply, OrderStore, RemoteOrderTable, StoreError};
 use tests::{Fault, Foreign, Receiver, Roles, SHOP_KEY, ShopService, World, eventually, read};
 use tokio::process::Command;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
-use worker::{Gateways, PipelineSettings, SharedBook, SharedTimers, Sweep, SweepSettings, UnknownOrders};
+use worker::{Gateways, PipelineSettings, SharedStore, SharedTimers, Sweep, SweepSettings, UnknownOrders};
 
 use crate::api::{Server, problem};
 
@@ -45,15 +45,15 @@ pub(crate) fn with_service(mut command: Command, server: &Receiver) -> Command {
     command
 }
 
-/// A book over this shop, as another process has it that knows nothing yet.
-pub(crate) fn book(world: &World, shop: &ShopService) -> Arc<RemoteBook> {
-    book_by(world.client(8, Purpose::Settle), shop)
+/// A store over this shop, as another process has it that knows nothing yet.
+pub(crate) fn store(world: &World, shop: &ShopService) -> Arc<RemoteStore> {
+    store_by(world.client(8, Purpose::Settle), shop)
 }
 
-/// A book over this shop that keeps its rows by this client.
-pub(crate) fn book_by(client: Client, shop: &ShopService) -> Arc<RemoteBook> {
+/// A store over this shop that keeps its rows by this client.
+pub(crate) fn store_by(client: Client, shop: &ShopService) -> Arc<RemoteStore> {
     let service = remote::ShopService::new(&settings(), environment(shop)).unwrap();
-    Arc::new(RemoteBook::new(Arc::new(service), RemoteOrderTable::new(client)))
+    Arc::new(RemoteStore::new(Arc::new(service), RemoteOrderTable::new(client)))
 }
 
 pub(crate) struct Scene {
@@ -80,8 +80,8 @@ impl Sweeping {
 pub(crate) fn sweeping(world: &World, shop: &ShopService, gateways: &Gateways) -> Sweeping {
     let shutdown = CancellationToken::new();
     let client = world.client(2, Purpose::Settle);
-    let timers = SharedTimers::new(book::Timers::new(client.clone()), None, gateways.metrics(), shutdown.clone());
-    let shared = SharedBook::new(book(world, shop));
+    let timers = SharedTimers::new(store::Timers::new(client.clone()), None, gateways.metrics(), shutdown.clone());
+    let shared = SharedStore::new(store(world, shop));
     let settings =
         SweepSettings { every: Duration::from_millis(100), grace: Duration::from_secs(1), ..SweepSettings::default() };
     let sweep = Sweep::new(shared, timers, client, gateways, settings, shutdown.clone());
@@ -98,7 +98,7 @@ impl Scene {
         let foreign = world.foreign().await;
         let unknown = UnknownOrders { attempts_max: 1, ..UnknownOrders::default() };
         let settings = PipelineSettings { unknown, ..PipelineSettings::default() };
-        let worker = world.worker_settling(book(&world, &shop), gateways, settings);
+        let worker = world.worker_settling(store(&world, &shop), gateways, settings);
         Self { world, shop, foreign, worker }
     }
 
@@ -135,9 +135,9 @@ pub(crate) fn id(text: &str) -> OrderId {
     OrderId::new(text).unwrap()
 }
 
-pub(crate) async fn load(book: &dyn OrderBook, ids: &[&str]) -> Vec<CloseRequest> {
+pub(crate) async fn load(store: &dyn OrderStore, ids: &[&str]) -> Vec<CloseRequest> {
     let ids: Vec<OrderId> = ids.iter().map(|text| id(text)).collect();
-    let loaded = book.load(&ids, None).await.unwrap();
+    let loaded = store.load(&ids, None).await.unwrap();
     let closing = |id: &OrderId| {
         let ItemReply::Done(loaded) = &loaded.items[id] else { panic!("{:?}", loaded.items[id]) };
         let (deadline, revision) = (loaded.facts.deadline, loaded.revision.clone());
@@ -218,14 +218,14 @@ async fn a_close_that_was_not_written_down_is_found_by_its_key() {
     let (world, shop) = (World::new().await, ShopService::default());
     shop.order("ours", -1);
     shop.order("theirs", -1);
-    let died = book(&world, &shop);
+    let died = store(&world, &shop);
     let closings = load(&*died, &["ours", "theirs"]).await;
     shop.fails("/orders/settle", Fault::AnswerLost, 1);
     let by = Actor::on_timeout("worker");
     died.settle(&closings[..1], &by, None).await.unwrap_err();
     shop.change("theirs", |order| order.status = "closed".to_owned());
     assert_eq!(world.number("select count(*) from orders where status = 'pending'").await, 2);
-    let next = book(&world, &shop);
+    let next = store(&world, &shop);
     // As long as the shop does not say whose it was, it is nobody's.
     for fault in [Fault::Silent("ours".to_owned()), Fault::Word("later".to_owned())] {
         shop.fails("/orders/settle", fault, 1);
@@ -257,17 +257,17 @@ async fn a_close_that_was_not_written_down_is_found_by_its_key() {
 async fn an_order_that_is_opened_again_needs_another_deadline() {
     let (world, shop) = (World::new().await, ShopService::default());
     shop.order("a", -5);
-    let book = book(&world, &shop);
+    let store = store(&world, &shop);
     let by = Actor::on_timeout("worker");
-    let closings = load(&*book, &["a"]).await;
-    assert!(matches!(book.settle(&closings, &by, None).await.unwrap().items[&id("a")], ItemReply::Done(_)));
+    let closings = load(&*store, &["a"]).await;
+    assert!(matches!(store.settle(&closings, &by, None).await.unwrap().items[&id("a")], ItemReply::Done(_)));
     shop.change("a", |order| order.status = "pending".to_owned());
-    let loaded = book.load(&[id("a")], None).await.unwrap();
+    let loaded = store.load(&[id("a")], None).await.unwrap();
     let ItemReply::Refused(why) = &loaded.items[&id("a")] else { panic!("{loaded:?}") };
     assert!(why.contains("another deadline"), "{why}");
     shop.change("a", |order| order.payment_deadline += time::Duration::seconds(1));
-    let closings = load(&*book, &["a"]).await;
-    assert!(matches!(book.settle(&closings, &by, None).await.unwrap().items[&id("a")], ItemReply::Done(_)));
+    let closings = load(&*store, &["a"]).await;
+    assert!(matches!(store.settle(&closings, &by, None).await.unwrap().items[&id("a")], ItemReply::Done(_)));
     assert_eq!(shop.status("a"), "closed");
     assert_eq!(world.number("select count(*) from orders where status = 'closed'").await, 1);
     // Another process has closed it, after the look and before the key is seen: that is no opening again.
@@ -275,16 +275,16 @@ async fn an_order_that_is_opened_again_needs_another_deadline() {
         (order.status, order.payment_deadline) = ("pending".to_owned(), closings[0].deadline.instant());
     });
     shop.before_load(|orders| orders.get_mut("a").unwrap().status = "closed".to_owned(), 2);
-    let raced = book.load(&[id("a")], None).await.unwrap();
+    let raced = store.load(&[id("a")], None).await.unwrap();
     assert!(matches!(raced.items[&id("a")], ItemReply::Changed), "{raced:?}");
     // Opened again in time, and then moved back to the deadline on which it was closed.
     let closed_on = closings[0].deadline.instant();
     shop.change("a", |order| {
         (order.status, order.payment_deadline) = ("pending".to_owned(), closed_on + time::Duration::seconds(1));
     });
-    load(&*book, &["a"]).await;
+    load(&*store, &["a"]).await;
     shop.change("a", |order| order.payment_deadline = closed_on);
-    let loaded = book.load(&[id("a")], None).await.unwrap();
+    let loaded = store.load(&[id("a")], None).await.unwrap();
     let ItemReply::Refused(why) = &loaded.items[&id("a")] else { panic!("{loaded:?}") };
     assert!(why.contains("another deadline"), "{why}");
     world.close().await;
@@ -295,19 +295,19 @@ async fn an_order_that_is_opened_again_needs_another_deadline() {
 async fn an_order_that_the_shop_closed_and_does_not_explain_waits_like_any_other() {
     let (world, shop) = (World::new().await, ShopService::default());
     shop.order("a", -5);
-    let book = book(&world, &shop);
-    load(&*book, &["a"]).await;
+    let store = store(&world, &shop);
+    load(&*store, &["a"]).await;
     shop.change("a", |order| order.status = "closed".to_owned());
     let told = async |fault| {
         shop.fails("/orders/settle", fault, 1);
-        book.load(&[id("a")], None).await.unwrap().items.remove(&id("a")).unwrap()
+        store.load(&[id("a")], None).await.unwrap().items.remove(&id("a")).unwrap()
     };
     assert!(matches!(told(Fault::Word("locked".to_owned())).await, ItemReply::Locked(_)));
     assert!(matches!(told(Fault::Word("refused".to_owned())).await, ItemReply::Refused(_)));
     assert!(matches!(told(Fault::Word("twice".to_owned())).await, ItemReply::Locked(_)));
     assert!(matches!(told(Fault::Silent("a".to_owned())).await, ItemReply::Locked(_)));
     assert_eq!(world.number("select count(*) from orders where status = 'pending'").await, 1);
-    load(&*book, &["a"]).await;
+    load(&*store, &["a"]).await;
     assert_eq!(world.number("select count(*) from orders where status = 'cancelled'").await, 1);
     world.close().await;
 }
@@ -319,16 +319,16 @@ async fn an_order_that_the_shop_has_no_more_is_overdue_nowhere() {
     for id in ["a", "b"] {
         shop.order(id, -100);
     }
-    let book = book(&world, &shop);
-    load(&*book, &["a", "b"]).await;
+    let store = store(&world, &shop);
+    load(&*store, &["a", "b"]).await;
     assert_eq!(world.number("select count(*) from orders where status = 'pending'").await, 2);
     let order = shop.forget("a");
-    assert!(matches!(book.load(&[id("a"), id("b")], None).await.unwrap().items[&id("a")], ItemReply::Unknown));
+    assert!(matches!(store.load(&[id("a"), id("b")], None).await.unwrap().items[&id("a")], ItemReply::Unknown));
     assert_eq!(world.number("select count(*) from orders where status = 'pending' and id = 'b'").await, 1);
     assert_eq!(world.number("select count(*) from orders where status = 'cancelled' and id = 'a'").await, 1);
     shop.knows_again("a", order);
-    let closings = load(&*book, &["a"]).await;
-    let closed = book.settle(&closings, &Actor::on_timeout("worker"), None).await.unwrap();
+    let closings = load(&*store, &["a"]).await;
+    let closed = store.settle(&closings, &Actor::on_timeout("worker"), None).await.unwrap();
     assert!(matches!(closed.items[&id("a")], ItemReply::Done(_)), "{closed:?}");
     assert_eq!(world.number("select count(*) from orders where status = 'closed' and id = 'a'").await, 1);
     world.close().await;
@@ -339,15 +339,15 @@ async fn an_order_that_the_shop_has_no_more_is_overdue_nowhere() {
 async fn a_call_without_an_answer_is_not_made_again_blindly() {
     let (world, shop) = (World::new().await, ShopService::default());
     shop.order("a", -1);
-    let book = book(&world, &shop);
-    let closings = load(&*book, &["a"]).await;
+    let store = store(&world, &shop);
+    let closings = load(&*store, &["a"]).await;
     shop.fails("/orders/settle", Fault::Hangs, 1);
     let by = Actor::on_timeout("worker");
-    book.settle(&closings, &by, None).await.unwrap_err();
+    store.settle(&closings, &by, None).await.unwrap_err();
     // The shop opens it anew meanwhile: the same call would close it on what was known before.
     shop.change("a", |order| order.amount_minor = 1);
     let (loads, settles) = (shop.calls("/orders/load"), shop.calls("/orders/settle"));
-    let again = book.settle(&closings, &by, None).await.unwrap();
+    let again = store.settle(&closings, &by, None).await.unwrap();
     assert!(matches!(again.items[&id("a")], ItemReply::Changed));
     assert_eq!((shop.calls("/orders/load"), shop.calls("/orders/settle")), (loads + 1, settles));
     assert_eq!(shop.status("a"), "pending");
@@ -361,24 +361,24 @@ async fn what_the_service_has_answered_counts_although_another_call_failed() {
     shop.items_max(10);
     let names: Vec<String> = (0..30).map(|number| format!("o-{number}")).collect();
     names.iter().for_each(|id| shop.order(id, -1));
-    let book = book(&world, &shop);
+    let store = store(&world, &shop);
     // It takes fewer calls at a time.
     shop.fails("/orders/load", Fault::Status(429), 1);
     let ids: Vec<OrderId> = names.iter().map(|name| id(name)).collect();
-    let loaded = book.load(&ids, None).await.unwrap();
+    let loaded = store.load(&ids, None).await.unwrap();
     let later = loaded.items.values().filter(|item| matches!(item, ItemReply::Later(_))).count();
     let done = loaded.items.values().filter(|item| matches!(item, ItemReply::Done(_))).count();
     assert_eq!((later, done), (10, 20));
     // It fails over one order. Fewer are to be settled at a time then, until that one stands alone.
-    let closings = load(&*book, &names.iter().map(String::as_str).collect::<Vec<_>>()).await;
+    let closings = load(&*store, &names.iter().map(String::as_str).collect::<Vec<_>>()).await;
     shop.fails("/orders/settle", Fault::Poisoned(500, "o-15".to_owned()), usize::MAX);
     let by = Actor::on_timeout("worker");
-    let failed = book.settle(&closings, &by, None).await;
-    assert!(matches!(failed, Err(BookError::Slow(_))), "{failed:?}");
+    let failed = store.settle(&closings, &by, None).await;
+    assert!(matches!(failed, Err(StoreError::Slow(_))), "{failed:?}");
     let closed = "select count(*) from orders where status = 'closed'";
     assert_eq!((shop.stock(), world.number(closed).await), ((20, 10), 20), "what was done is on record");
     let others: Vec<CloseRequest> = closings.into_iter().filter(|closing| closing.id != id("o-15")).collect();
-    let settled = book.settle(&others, &by, None).await.unwrap();
+    let settled = store.settle(&others, &by, None).await.unwrap();
     assert!(settled.items.values().all(|item| matches!(item, ItemReply::Done(_))), "{settled:?}");
     assert_eq!((shop.stock(), world.number(closed).await), ((29, 1), 29), "each once");
     world.close().await;
@@ -440,7 +440,7 @@ async fn a_process_that_looks_for_orders_elsewhere_than_the_others_does_not_star
     };
     for arguments in [&["run", "--only", "sweep"][..], &["run", "--only", "api", "--listen", "127.0.0.1:0"]] {
         let said = told(arguments, 2).await;
-        assert!(said.contains("OVERDUE_SHOP_URL is not set here") && said.contains("overdue book forget"), "{said}");
+        assert!(said.contains("OVERDUE_SHOP_URL is not set here") && said.contains("overdue shop forget"), "{said}");
     }
     let said = told(&["order", "cancel", "A-1"], 2).await;
     assert!(said.contains("in the shop's service"), "{said}");

@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use book::{Actor, ItemReply, OrderBook as _, TradeFinding, TradeNote};
 use database::Purpose;
 use gateway_sim::{Call, Mishap, Simulator};
 use serde_json::json;
+use store::{Actor, ItemReply, OrderStore as _, TradeFinding, TradeNote};
 use tests::{Fault, ShopOrder, ShopService, World, eventually, gateways, impatient, simulator};
 use time::OffsetDateTime;
-use worker::{NotificationError, NotificationOutcome, Notifications, SharedBook};
+use worker::{NotificationError, NotificationOutcome, Notifications, SharedStore};
 
-use crate::elsewhere::{Scene, as_described, book, id, load, sweeping};
+use crate::elsewhere::{Scene, as_described, id, load, store, sweeping};
 
 pub(crate) async fn with_gateway() -> (Scene, Simulator) {
     let simulator = simulator().await;
@@ -28,8 +28,8 @@ pub(crate) fn trade(shop: &ShopService, simulator: &Simulator, id: &str) {
 
 pub(crate) fn notifications(scene: &Scene, simulator: &Simulator) -> Notifications {
     let client = scene.world.client(4, Purpose::Settle);
-    let shared = SharedBook::new(book(&scene.world, &scene.shop));
-    let (trades, refunds) = (book::Trades::new(client.clone()), book::Refunds::new(client));
+    let shared = SharedStore::new(store(&scene.world, &scene.shop));
+    let (trades, refunds) = (store::Trades::new(client.clone()), store::Refunds::new(client));
     Notifications::new(gateways(simulator, impatient()), shared, trades, refunds)
 }
 
@@ -61,8 +61,8 @@ async fn the_gateway_is_asked_and_closed_before_an_order_of_the_shop_is() {
         scene.shop.notes().iter().any(|note| note["id"] == "unpaid" && note["finding"] == "gone")
     })
     .await;
-    let page = book::PageRequest { grace: Duration::ZERO, after: None, orders_max: 10 };
-    book(&scene.world, &scene.shop).overdue(&page).await.unwrap();
+    let page = store::PageRequest { grace: Duration::ZERO, after: None, orders_max: 10 };
+    store(&scene.world, &scene.shop).overdue(&page).await.unwrap();
     as_described(&scene.shop);
     scene.close().await;
 }
@@ -97,7 +97,7 @@ async fn a_payment_that_comes_too_late_for_the_shop_goes_back() {
 async fn a_close_is_announced_although_a_late_payment_is_told_of_first() {
     let (scene, simulator) = with_gateway().await;
     trade(&scene.shop, &simulator, "a");
-    let died = book(&scene.world, &scene.shop);
+    let died = store(&scene.world, &scene.shop);
     let closings = load(&*died, &["a"]).await;
     scene.shop.fails("/orders/settle", Fault::AnswerLost, 1);
     died.settle(&closings, &Actor::on_timeout("worker"), None).await.unwrap_err();
@@ -111,7 +111,7 @@ async fn a_close_is_announced_although_a_late_payment_is_told_of_first() {
     let notifications = notifications(&scene, &simulator);
     let (headers, body) = simulator.notification("trade-a");
     let outcome = notifications.take("wechat", &headers, &body).await.unwrap();
-    assert_eq!(outcome, NotificationOutcome::Credited(id("a"), book::PaymentOutcome::Late));
+    assert_eq!(outcome, NotificationOutcome::Credited(id("a"), store::PaymentOutcome::Late));
     assert_eq!((scene.shop.status("a").as_str(), scene.announced("order.closed", "a").await), ("closed", 1));
     eventually("the payment goes back", async || {
         simulator.ledger().refunds().values().any(|refund| refund.trade_no == "trade-a")
@@ -137,9 +137,9 @@ async fn a_payment_of_one_order_is_not_taken_for_another_that_is_called_like_its
     let refused = notifications.take("wechat", &headers, &body).await;
     assert!(matches!(refused, Err(NotificationError::NotSeenYet(_))), "{refused:?}");
     // Now both orders are known, as when they are due.
-    load(&*book(&scene.world, &scene.shop), &["order-950", "order-842317"]).await;
+    load(&*store(&scene.world, &scene.shop), &["order-950", "order-842317"]).await;
     let credited = notifications.take("wechat", &headers, &body).await.unwrap();
-    assert_eq!(credited, NotificationOutcome::Credited(id("order-950"), book::PaymentOutcome::Paid));
+    assert_eq!(credited, NotificationOutcome::Credited(id("order-950"), store::PaymentOutcome::Paid));
     let statuses = ["order-950", "order-842317"].map(|id| scene.shop.status(id));
     assert_eq!(statuses, ["paid", "pending"]);
     assert_eq!(scene.count("select count(*) from refunds").await, 0);
@@ -355,13 +355,14 @@ async fn when_a_trade_was_missed_is_told_by_the_clock_that_decides() {
     shop.change("a", |order| order.payment = json!({ "gateway": "wechat", "trade_no": "t" }));
     let ahead = time::Duration::seconds(100);
     shop.clock_ahead(ahead);
-    let book = book(&world, &shop);
-    load(&*book, &["a"]).await;
+    let store = store(&world, &shop);
+    load(&*store, &["a"]).await;
     let (gateway, trade_no, finding) = ("wechat".to_owned(), "t".to_owned(), TradeFinding::NotFound);
-    book.record_trade_notes(&[TradeNote { id: id("a"), gateway, trade_no, finding, exists: false, next_query: None }])
+    store
+        .record_trade_notes(&[TradeNote { id: id("a"), gateway, trade_no, finding, exists: false, next_query: None }])
         .await
         .unwrap();
-    let mut loaded = book.load(&[id("a")], None).await.unwrap();
+    let mut loaded = store.load(&[id("a")], None).await.unwrap();
     let Some(ItemReply::Done(order)) = loaded.items.remove(&id("a")) else { panic!("{loaded:?}") };
     let missed_for = loaded.time.now() - order.facts.payments[0].not_found_at.unwrap();
     assert!(missed_for < ahead / 2, "it was missed {missed_for} ago");
@@ -404,9 +405,9 @@ async fn the_sweep_closes_the_trades_of_orders_that_the_shop_has_ended() {
     let (world, shop, simulator) = (World::new().await, ShopService::default(), simulator().await);
     shop.without_sweep();
     trade(&shop, &simulator, "ended");
-    load(&*book(&world, &shop), &["ended"]).await;
+    load(&*store(&world, &shop), &["ended"]).await;
     shop.change("ended", |order| order.status = "cancelled".to_owned());
-    load(&*book(&world, &shop), &["ended"]).await;
+    load(&*store(&world, &shop), &["ended"]).await;
     let sweep = sweeping(&world, &shop, &gateways(&simulator, impatient()));
     eventually("its trade is closed", async || {
         format!("{:?}", simulator.ledger().trade("trade-ended").unwrap().state) == "Closed"

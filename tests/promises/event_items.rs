@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use book::Actor;
 use serde_json::{Value, json};
 use sqlx::{Connection as _, PgConnection};
+use store::Actor;
 use tests::World;
 use tests::manual::{code_blocks, section};
 
@@ -33,7 +33,7 @@ async fn closes_and_payments_have_their_items_as_the_document_says() {
     }
     let (items, hour) = ([("tea", 2), (odd, 1)], Duration::from_hours(1));
     let closed = world.create_overdue(&world.new_order(&items, hour)).await;
-    world.book().close_due(&[closed.id], &Actor::on_timeout("test"), None).await.unwrap();
+    world.store().close_due(&[closed.id], &Actor::on_timeout("test"), None).await.unwrap();
     world.pay(&world.order_of(&items, hour).await.id, Some("cash")).await.unwrap();
     // The shop's own SQL, as the manual has it.
     world
@@ -85,13 +85,13 @@ async fn a_list_is_whole_or_null_and_no_row_grows_too_large_for_the_relay() {
              insert into order_items select o.id, s.sku_id, 1 from orders o, inventory s where s.sku_id::int <= 600 or o.id = 'big-199'",
         )
         .await;
-    let (book, mut count) = (world.book(), 100_i64);
+    let (store, mut count) = (world.store(), 100_i64);
     // On a busy machine, the batch may exceed the time limit of a call. A worker then splits it, too.
     tests::eventually("the orders are closed", async || {
         let pending = sqlx::query_scalar("select id from orders where status = 'pending' order by id limit $1");
         let pending: Vec<String> = pending.bind(count).fetch_all(&world.pool).await.unwrap();
         let ids: Vec<order::OrderId> = pending.iter().map(|id| id.parse().unwrap()).collect();
-        if book.close_due(&ids, &Actor::on_timeout("test"), None).await.is_err() {
+        if store.close_due(&ids, &Actor::on_timeout("test"), None).await.is_err() {
             count = (count / 2).max(1);
         }
         world.number("select count(*) from orders where status = 'pending'").await == 0
@@ -115,8 +115,9 @@ async fn items_behind_views_are_found_by_their_index() {
         .await;
     let (closed, paid) = (order(&world, "1", -1).await, order(&world, "2", 3600).await);
     let client = world.client(1, database::Purpose::Settle);
-    let book = book::PostgresBook::new(client.clone());
-    let close = async { book::OrderBook::close_due(&book, &[closed], &Actor::on_timeout("test"), None).await.unwrap() };
+    let store = store::PostgresStore::new(client.clone());
+    let close =
+        async { store::OrderStore::close_due(&store, &[closed], &Actor::on_timeout("test"), None).await.unwrap() };
     let (rows, entries) = tests::read_by(&world, &client, "items", close).await;
     assert!(rows + entries < 100, "{rows} rows, {entries} entries");
     world.pay(&paid, None).await.unwrap();

@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use book::{Actor, CloseRequest};
 use lapin::options::ExchangeDeleteOptions;
 use lapin::types::{AMQPValue, FieldTable};
 use order::OrderId;
 use serde_json::{Value, json};
+use store::{Actor, CloseRequest};
 use tests::{Foreign, World, eventually, gateways, impatient, read, simulator};
 use worker::{PipelineSettings, UnknownOrders};
 
@@ -75,7 +75,7 @@ async fn a_batch_leaves_a_row_for_256_events_and_a_message_for_each() {
         let (id, deadline) = (order.id, order.deadline);
         closings.push(CloseRequest { id, deadline, revision: None, payments: Vec::new(), recheck: None });
     }
-    world.book().settle(&closings, &Actor::on_timeout("test"), None).await.unwrap();
+    world.store().settle(&closings, &Actor::on_timeout("test"), None).await.unwrap();
     let rows: Vec<i32> =
         sqlx::query_scalar("select events from outbox order by events").fetch_all(&world.pool).await.unwrap();
     assert_eq!(rows, [88, 256, 256]);
@@ -185,7 +185,7 @@ async fn an_event_that_is_sent_again_has_the_same_id() {
     let order = world.overdue_order("tea").await;
     let (id, deadline) = (order.id.clone(), order.deadline);
     let closing = CloseRequest { id, deadline, revision: None, payments: Vec::new(), recheck: None };
-    world.book().settle(&[closing], &Actor::on_timeout("test"), None).await.unwrap();
+    world.store().settle(&[closing], &Actor::on_timeout("test"), None).await.unwrap();
     let gate = world.gate("delete on outbox").await;
     let relay = world.start(&["run", "--only", "relay"]);
     eventually("the relay is about to delete", async || world.waiting_for_locks().await == 1).await;

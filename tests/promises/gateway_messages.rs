@@ -4,7 +4,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use book::{BookError, PaymentOutcome};
 use database::Purpose;
 use gateway_sim::Call::{self, Close, Query};
 use gateway_sim::{
@@ -17,6 +16,7 @@ use payment::{
 };
 use shop::{NewOrder, OrderError};
 use signed::Environment;
+use store::{PaymentOutcome, StoreError};
 use tests::{
     World, alipay_settings, eventually, gateways, impatient, simulator, wechat, wechat_environment, wechat_settings,
 };
@@ -180,7 +180,7 @@ async fn a_registered_application_stays_valid_beside_others() {
         }
         assert_eq!(world.number(account).await, 1, "processes of the release before start as well: {appid}");
     }
-    assert_eq!(book::registered_gateways(&client).await.unwrap().len(), 1);
+    assert_eq!(store::registered_gateways(&client).await.unwrap().len(), 1);
     world.close().await;
 }
 
@@ -247,7 +247,7 @@ async fn a_currency_that_the_gateway_does_not_take_is_refused_where_the_payment_
         let id = OrderId::new(&uuid::Uuid::now_v7().simple().to_string()).unwrap();
         NewOrder { id, gateway: gateway.map(str::to_owned), currency: currency.to_owned(), ..new }
     };
-    assert_eq!(book::register_gateways(&client, &entries, Some("alipay")).await.unwrap(), []);
+    assert_eq!(store::register_gateways(&client, &entries, Some("alipay")).await.unwrap(), []);
     let refused = world.create(&new(Some("alipay"), "USD")).await;
     assert!(matches!(&refused, Err(OrderError::BadCurrency(why)) if why.contains("USD")), "{refused:?}");
     let at_default = world.create(&new(None, "USD")).await.unwrap_err().to_string();
@@ -270,7 +270,7 @@ async fn a_notification_that_is_faster_than_the_commit_comes_again() {
         let (headers, body) = simulator.notification(id);
         loop {
             match notifications.take("wechat", &headers, &body).await {
-                Err(NotificationError::Book(BookError::Busy(_))) => {}
+                Err(NotificationError::Store(StoreError::Busy(_))) => {}
                 taken => return taken,
             }
         }
@@ -371,7 +371,7 @@ async fn the_trade_of_a_deleted_order_is_closed_and_its_money_is_on_record() {
     let (world, simulator) = scene().await;
     let client = world.client(1, Purpose::Shop);
     let entries = gateways(&simulator, impatient()).entries();
-    assert_eq!(book::register_gateways(&client, &entries, Some("wechat")).await.unwrap(), []);
+    assert_eq!(store::register_gateways(&client, &entries, Some("wechat")).await.unwrap(), []);
     let (paid, unpaid) = (world.order_at_gateway(&simulator, &[]).await, world.order_at_gateway(&simulator, &[]).await);
     // Paid at the default gateway, of which no row says anything.
     let unnamed = world.order_without_trade("wechat").await;

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use book::{Actor, ItemReply, OrderBook, Payment, PaymentOutcome};
 use database::Purpose;
 use order::{LatePayments, Money, Operator, OrderId, Receipt};
 use reqwest::StatusCode;
 use serde_json::json;
 use shop::OrderOptions;
+use store::{Actor, ItemReply, OrderStore, Payment, PaymentOutcome};
 use tests::{ShopService, World, eventually, impatient_command, simulator};
 use time::OffsetDateTime;
 
@@ -24,7 +24,7 @@ async fn accept(world: &World) {
 }
 
 async fn close(world: &World, id: &OrderId) {
-    world.book().close_due(std::slice::from_ref(id), &Actor::on_timeout("worker"), None).await.unwrap();
+    world.store().close_due(std::slice::from_ref(id), &Actor::on_timeout("worker"), None).await.unwrap();
     assert_eq!(world.status(id).await, "closed");
 }
 
@@ -50,13 +50,13 @@ pub(crate) fn payment(id: &OrderId, in_minutes: i64) -> Payment {
 }
 
 /// Records payments in one batch, and repeats those whose rows others hold.
-pub(crate) async fn pay(book: &dyn OrderBook, payments: &[Payment]) -> Vec<PaymentOutcome> {
+pub(crate) async fn pay(store: &dyn OrderStore, payments: &[Payment]) -> Vec<PaymentOutcome> {
     let mut outcomes = vec![None; payments.len()];
     eventually("the payments are recorded", async || {
         let open = payments.iter().zip(&outcomes).filter(|(_, outcome)| outcome.is_none());
         let open: Vec<Payment> = open.map(|(payment, _)| payment.clone()).collect();
-        let reply = match book.pay(&open, &Actor::on_timeout("worker"), None).await {
-            Err(book::BookError::Slow(_)) => return false,
+        let reply = match store.pay(&open, &Actor::on_timeout("worker"), None).await {
+            Err(store::StoreError::Slow(_)) => return false,
             reply => reply.unwrap(),
         };
         for (payment, outcome) in payments.iter().zip(&mut outcomes) {
@@ -76,15 +76,15 @@ async fn one_payment_revives_the_order_and_another_goes_back() {
     world.stock("tea", 5).await;
     let (refunded, id) = (closed_order(&world, &[("tea", 1)]).await, closed_order(&world, &[("tea", 2)]).await);
     let roles = DatabaseRoles::create(&world).await;
-    let book = book::PostgresBook::new(roles.client("worker", Purpose::Settle));
-    assert_eq!(pay(&book, &[payment(&refunded, 0)]).await, [Late], "by default");
+    let store = store::PostgresStore::new(roles.client("worker", Purpose::Settle));
+    assert_eq!(pay(&store, &[payment(&refunded, 0)]).await, [Late], "by default");
     accept(&world).await;
-    assert_eq!(pay(&book, &[payment(&refunded, 0)]).await, [AlreadyRecorded], "its refund has begun");
+    assert_eq!(pay(&store, &[payment(&refunded, 0)]).await, [AlreadyRecorded], "its refund has begun");
     for (minutes, outcome) in [(0, Revived), (0, AlreadyRecorded), (1, Duplicate)] {
-        assert_eq!(pay(&book, &[payment(&id, minutes)]).await, [outcome]);
+        assert_eq!(pay(&store, &[payment(&id, minutes)]).await, [outcome]);
     }
     assert_eq!((world.status(&refunded).await.as_str(), world.status(&id).await.as_str()), ("closed", "paid"));
-    book::settle_reopened_stock(&world.client(1, Purpose::Settle)).await.unwrap();
+    store::settle_reopened_stock(&world.client(1, Purpose::Settle)).await.unwrap();
     assert_eq!(world.shelf("tea").await, (3, 0));
     let [paid] = &written(&world, "order.paid").await[..] else { panic!("not one event") };
     assert_eq!((&paid["revived"], &paid["items"]), (&json!(true), &json!([{ "sku": "tea", "quantity": 2 }])));
@@ -111,7 +111,7 @@ async fn orders_of_a_batch_get_the_stock_in_turn_and_none_gets_a_part() {
     ];
     let pending = world.order_of(&[("tea", 1), ("cup", 1)], Duration::from_hours(1)).await.id;
     let payments = [(&with_cup, 0), (&second, 2), (&first, 1), (&small, 3), (&pending, 0)];
-    let outcomes = pay(&*world.book(), &payments.map(|(id, minutes)| payment(id, minutes))).await;
+    let outcomes = pay(&*world.store(), &payments.map(|(id, minutes)| payment(id, minutes))).await;
     assert_eq!(outcomes, [Late, Late, Revived, Revived, PaymentOutcome::Paid]);
     assert_eq!((world.shelf("tea").await, world.shelf("cup").await), ((0, 0), (0, 0)));
     world.audit().await;
@@ -131,12 +131,12 @@ async fn a_customer_who_takes_the_last_piece_meanwhile_keeps_it() {
         checkout.commit().await.unwrap();
     };
     let paying = async {
-        // A book that has found the stock locked for long does not wait for it again.
+        // A store that has found the stock locked for long does not wait for it again.
         loop {
-            let reply = world.book().pay(&[payment(&id, 0)], &Actor::on_timeout("worker"), None).await;
+            let reply = world.store().pay(&[payment(&id, 0)], &Actor::on_timeout("worker"), None).await;
             match reply.map(|mut reply| reply.items.remove(&id)) {
                 Ok(Some(ItemReply::Done(outcome))) => break outcome,
-                Ok(_) | Err(book::BookError::Slow(_)) => {}
+                Ok(_) | Err(store::StoreError::Slow(_)) => {}
                 Err(error) => panic!("{error}"),
             }
         }
@@ -189,7 +189,7 @@ async fn only_a_timeout_is_undone_and_only_within_the_grace() {
         (&too_late, 61),
         (&in_time, 50),
     ];
-    let outcomes = pay(&*world.book(), &payments.map(|(id, minutes)| payment(id, minutes))).await;
+    let outcomes = pay(&*world.store(), &payments.map(|(id, minutes)| payment(id, minutes))).await;
     assert_eq!(outcomes, [Late, Late, Late, Late, Late, Late, Revived]);
     assert_eq!(world.shelf("tea").await, (9, 0));
     world.close().await;
@@ -228,7 +228,7 @@ async fn orders_behind_views_are_revived() {
     close(&world, &closed_again).await;
     // The shop has reopened this one and closed it itself, which leaves no row in the log.
     world.execute("update shop.orders set closed_at = closed_at + interval '1 minute' where no = 2").await;
-    assert_eq!(pay(&*world.book(), &[payment(&id, 0), payment(&closed_again, 0)]).await, [Revived, Late]);
+    assert_eq!(pay(&*world.store(), &[payment(&id, 0), payment(&closed_again, 0)]).await, [Revived, Late]);
     assert_eq!(
         world.number("select count(*) from shop.orders where no = 1 and state = 'paid' and closed_at is null").await,
         1
@@ -241,17 +241,17 @@ async fn orders_behind_views_are_revived() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_shops_service_revives_its_order_if_the_rule_allows_it() {
     let (world, shop) = (World::new().await, ShopService::default());
-    let book = crate::elsewhere::book(&world, &shop);
-    book::register_order_location(&world.client(1, Purpose::Shop), book::OrderLocation::ShopService).await.unwrap();
+    let store = crate::elsewhere::store(&world, &shop);
+    store::register_order_location(&world.client(1, Purpose::Shop), store::OrderLocation::ShopService).await.unwrap();
     for name in ["default", "revived", "too-late"] {
         shop.order(name, -1);
-        book.settle(&load(&*book, &[name]).await, &Actor::on_timeout("worker"), None).await.unwrap();
+        store.settle(&load(&*store, &[name]).await, &Actor::on_timeout("worker"), None).await.unwrap();
     }
-    assert_eq!(pay(&*book, &[payment(&id("default"), 0)]).await, [Late]);
+    assert_eq!(pay(&*store, &[payment(&id("default"), 0)]).await, [Late]);
     accept(&world).await;
-    let outcomes = pay(&*book, &[payment(&id("revived"), 0), payment(&id("too-late"), 61)]).await;
+    let outcomes = pay(&*store, &[payment(&id("revived"), 0), payment(&id("too-late"), 61)]).await;
     assert_eq!(outcomes, [Revived, Late]);
-    assert_eq!(pay(&*book, &[payment(&id("revived"), 1)]).await, [Duplicate]);
+    assert_eq!(pay(&*store, &[payment(&id("revived"), 1)]).await, [Duplicate]);
     assert_eq!(["default", "revived", "too-late"].map(|name| shop.status(name)), ["closed", "paid", "closed"]);
     assert_eq!(shop.stock(), (2, 0));
     let [paid] = &written(&world, "order.paid").await[..] else { panic!("not one event") };
@@ -264,11 +264,11 @@ async fn a_shops_service_revives_its_order_if_the_rule_allows_it() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_close_that_is_recorded_late_does_not_refund_the_payment_that_the_shop_keeps() {
     let (world, shop) = (World::new().await, ShopService::default());
-    let (book, payments) = (crate::elsewhere::book(&world, &shop), [payment(&id("raced"), 0)]);
-    book::register_order_location(&world.client(1, Purpose::Shop), book::OrderLocation::ShopService).await.unwrap();
+    let (store, payments) = (crate::elsewhere::store(&world, &shop), [payment(&id("raced"), 0)]);
+    store::register_order_location(&world.client(1, Purpose::Shop), store::OrderLocation::ShopService).await.unwrap();
     accept(&world).await;
     shop.order("raced", -1);
-    book.settle(&load(&*book, &["raced"]).await, &Actor::on_timeout("worker"), None).await.unwrap();
+    store.settle(&load(&*store, &["raced"]).await, &Actor::on_timeout("worker"), None).await.unwrap();
     // At the commit of any transaction that leaves the row pending, the close comes in between.
     world
         .execute(
@@ -280,7 +280,7 @@ async fn a_close_that_is_recorded_late_does_not_refund_the_payment_that_the_shop
                  for each row execute function record_close()",
         )
         .await;
-    assert_eq!(pay(&*book, &payments).await, [Revived]);
+    assert_eq!(pay(&*store, &payments).await, [Revived]);
     assert_eq!((shop.status("raced").as_str(), world.number("select count(*) from refunds").await), ("paid", 0));
     world.close().await;
 }

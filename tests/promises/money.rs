@@ -3,7 +3,6 @@
 
 use std::time::Duration;
 
-use book::{Actor, BookError, GatewayConflict, GatewayEntry, ItemReply, Payment, PaymentOutcome};
 use database::Purpose;
 use gateway_sim::Call::Query;
 use gateway_sim::{Mishap, SERVICE_KEY, Simulator, State};
@@ -11,6 +10,7 @@ use http::HeaderMap;
 use order::{Money, OrderId, Receipt};
 use serde_json::{Value, json};
 use shop::{NewOrder, Order, OrderError};
+use store::{Actor, GatewayConflict, GatewayEntry, ItemReply, Payment, PaymentOutcome, StoreError};
 use tests::{Process, World, eventually, gateways, gateways_of, impatient, impatient_command, simulator};
 use worker::{GatewaySettings, Gateways, NotificationError, NotificationOutcome, PipelineSettings};
 
@@ -83,7 +83,7 @@ pub(crate) async fn take(world: &World, gateways: &Gateways, trade: Value) -> No
     let notifications = world.notifications(gateways);
     loop {
         match notifications.take("http", &headers, &body).await {
-            Err(NotificationError::Book(BookError::Busy(_))) => {}
+            Err(NotificationError::Store(StoreError::Busy(_))) => {}
             taken => return taken.unwrap(),
         }
     }
@@ -188,7 +188,7 @@ async fn a_transaction_of_several_orders_is_not_refunded_as_the_second_payment_o
             receipt: Receipt { transaction_id: format!("t-{trade_no}"), paid_at: None, amount, combined },
             refund_no: format!("overdue-{trade_no}"),
         };
-        let mut paid = world.book().pay(&[payment], &Actor::on_timeout("worker"), None).await.unwrap();
+        let mut paid = world.store().pay(&[payment], &Actor::on_timeout("worker"), None).await.unwrap();
         paid.items.remove(&order.id)
     };
     assert_eq!(pay("first", false).await, Some(ItemReply::Done(PaymentOutcome::Paid)));
@@ -404,7 +404,8 @@ async fn settings_of_two_processes_are_compared() {
         trade_numbers: None,
         currencies: None,
     };
-    let register = async |account, default| book::register_gateways(&client, &[entry(account)], default).await.unwrap();
+    let register =
+        async |account, default| store::register_gateways(&client, &[entry(account)], default).await.unwrap();
     assert_eq!(register("a", None).await, []);
     assert_eq!(register("a", Some("wechat")).await, []);
     let other_account = |conflict: &GatewayConflict| matches!(conflict, GatewayConflict::Account { .. });
@@ -414,7 +415,7 @@ async fn settings_of_two_processes_are_compared() {
     assert!(register("a", Some("none")).await.iter().any(default));
     assert_eq!(register("a", None).await, [], "to say nothing is to agree");
     // A merchant's account changes: the default stays, so that no order is closed unasked in between.
-    assert!(book::forget_gateway(&client, "wechat").await.unwrap());
+    assert!(store::forget_gateway(&client, "wechat").await.unwrap());
     assert_eq!(register("b", Some("wechat")).await, []);
     assert_eq!(register("a", None).await.len(), 1);
     world.close().await;
@@ -454,7 +455,7 @@ async fn what_a_gateway_cannot_take_is_refused_when_it_is_written() {
     let (world, simulator) = scene().await;
     let client = world.client(1, Purpose::Shop);
     let entries = gateways(&simulator, impatient()).entries();
-    assert_eq!(book::register_gateways(&client, &entries, Some("wechat")).await.unwrap(), []);
+    assert_eq!(store::register_gateways(&client, &entries, Some("wechat")).await.unwrap(), []);
     let new = |id: &str, amount_minor| NewOrder {
         id: OrderId::new(id).unwrap(),
         gateway: Some("wechat".to_owned()),

@@ -1,7 +1,7 @@
 //! One thing's fault is one thing's fault: a row, a lock, a trigger, a set-up.
 
-use book::{Actor, CloseRequest, ItemReply};
 use sqlx::{AssertSqlSafe, Connection, PgConnection};
+use store::{Actor, CloseRequest, ItemReply};
 use tests::{World, eventually};
 
 /// A trigger of the shop that raises this, with this code, when an order of this customer's is closed.
@@ -51,7 +51,7 @@ async fn one_call_closes_what_is_free_and_names_what_is_locked() {
         recheck: None,
     };
     let closings: Vec<CloseRequest> = orders.iter().map(closing).collect();
-    let reply = world.book().settle(&closings, &Actor::on_timeout("test"), None).await.unwrap();
+    let reply = world.store().settle(&closings, &Actor::on_timeout("test"), None).await.unwrap();
     let done: Vec<bool> = orders.iter().map(|order| matches!(reply.items[&order.id], ItemReply::Done(_))).collect();
     assert_eq!(done, [true, false, true, false, false], "{:?}", reply.items);
     assert!(

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use book::{ParkRecord, ParkedFilter, ParkedState, ParkedTable};
 use database::Purpose;
 use lapin::BasicProperties;
 use serde_json::Value;
+use store::{ParkRecord, ParkedFilter, ParkedState, ParkedTable};
 use tests::{Foreign, Proxy, World, eventually};
 use url::Url;
 use worker::{PipelineSettings, UnknownOrders};

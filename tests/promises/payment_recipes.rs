@@ -1,6 +1,6 @@
 //! The recipes of `docs/payments.md` for bank transfers and for orders paid in parts work as written.
 
-use book::Actor;
+use store::Actor;
 use tests::World;
 use tests::manual::{code_blocks, section};
 
@@ -13,7 +13,7 @@ async fn follow(world: &World, heading: &str) {
 /// Lets the deadline of an order pass, and closes it.
 async fn time_out(world: &World, order: &str) {
     world.set_deadline(&id(order), -1.0).await;
-    world.book().close_due(&[id(order)], &Actor::on_timeout("worker"), None).await.unwrap();
+    world.store().close_due(&[id(order)], &Actor::on_timeout("worker"), None).await.unwrap();
     assert_eq!(world.status(&id(order)).await, "closed");
 }
 

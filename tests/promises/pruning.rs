@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use ::book::{OrderBook as _, PaymentOutcome};
+use ::store::{OrderStore as _, PaymentOutcome};
 use serde_json::{Value, json};
 use tests::{ShopService, World, eventually};
 
-use crate::elsewhere::{book, id};
+use crate::elsewhere::{id, store};
 use crate::event_items::written;
 use crate::late_payments::{pay, payment};
 use crate::own_tables::world_over;
@@ -159,7 +159,7 @@ async fn behind_views_only_overdues_records_go_and_no_old_payment_is_refunded_fo
     world.audit().await;
     // A new message makes a worker find a payment of that time.
     let old = payment(&"1".parse().unwrap(), -100 * 24 * 60);
-    assert_eq!(pay(&*world.book(), &[old]).await, [PaymentOutcome::Disputed]);
+    assert_eq!(pay(&*world.store(), &[old]).await, [PaymentOutcome::Disputed]);
     world.close().await;
 }
 
@@ -170,7 +170,7 @@ async fn closes_go_first_but_orders_that_wait_for_a_gateway_do_not() {
     let sale = "insert into orders (id, amount_minor, currency, payment_deadline) select 'sale_' || n, 1, 'CNY', now() from generate_series(1, 500) n";
     world.execute(sale).await;
     let client = world.client(1, database::Purpose::Settle);
-    let mut pruning = ::book::Pruning::begin(&client, Duration::from_hours(24), false).await.unwrap();
+    let mut pruning = ::store::Pruning::begin(&client, Duration::from_hours(24), false).await.unwrap();
     assert!(tokio::time::timeout(Duration::from_secs(2), pruning.next_page()).await.is_err(), "it has not waited");
     world.execute("insert into payments (order_id, gateway) values ('sale_1', 'wechat'); update orders set payment_deadline = now() where status = 'pending'").await;
     let page = tokio::time::timeout(Duration::from_secs(50), pruning.next_page()).await;
@@ -190,7 +190,7 @@ async fn deleting_does_not_read_the_pending_orders_for_each_old_one() {
         )
         .await;
     let client = world.client(1, database::Purpose::Settle);
-    let mut pruning = ::book::Pruning::begin(&client, Duration::from_hours(24), false).await.unwrap();
+    let mut pruning = ::store::Pruning::begin(&client, Duration::from_hours(24), false).await.unwrap();
     let (rows, entries) = tests::read_by(&world, &client, "orders", pruning.next_page()).await;
     assert!(pruning.report().rows["orders"] > 0 && rows + entries < 1000, "{rows} rows and {entries} entries");
     world.close().await;
@@ -200,13 +200,13 @@ async fn deleting_does_not_read_the_pending_orders_for_each_old_one() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_of_a_shop_whose_records_are_deleted_is_not_announced_as_paid_again() {
     let (world, shop) = (World::new().await, ShopService::default());
-    let (book, old) = (book(&world, &shop), payment(&id("old"), -100 * 24 * 60));
+    let (store, old) = (store(&world, &shop), payment(&id("old"), -100 * 24 * 60));
     shop.order("old", -100 * 86_400);
     shop.change("old", |order| order.status = "paid".to_owned());
     shop.has_recorded("old", &old.receipt.transaction_id);
     world.execute("insert into order_policy (pruned_before) values (now() - interval '90 days')").await;
-    book.load(&[id("old")], None).await.unwrap();
-    assert_eq!(pay(&*book, &[old]).await, [PaymentOutcome::AlreadyRecorded]);
+    store.load(&[id("old")], None).await.unwrap();
+    assert_eq!(pay(&*store, &[old]).await, [PaymentOutcome::AlreadyRecorded]);
     assert_eq!(written(&world, "order.paid").await.len(), 0);
     world.close().await;
 }
@@ -221,7 +221,7 @@ async fn a_retention_that_is_missing_or_mistyped_deletes_nothing() {
         assert!(String::from_utf8_lossy(&output.stderr).contains("90days"), "{output:?}");
     }
     let client = world.client(1, database::Purpose::Shop);
-    let keeps = async |count| ::book::keeps_settled_orders(&client, count).await.unwrap();
+    let keeps = async |count| ::store::keeps_settled_orders(&client, count).await.unwrap();
     assert_eq!((keeps(1).await, keeps(2).await), (true, false));
     world.execute("insert into order_policy (pruned_at) values (now())").await;
     assert!(!keeps(1).await, "a sweep deletes them");

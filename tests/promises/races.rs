@@ -1,7 +1,7 @@
 //! Two who reach for the same order: each interleaving is forced by holding locks in the database.
 
-use book::{Actor, CloseRequest, ItemReply};
 use sqlx::{AssertSqlSafe, Connection};
+use store::{Actor, CloseRequest, ItemReply};
 use tests::{Counted, World, eventually};
 use worker::PipelineSettings;
 
@@ -139,9 +139,9 @@ async fn rows_are_locked_in_the_order_of_their_keys() {
                 recheck: None,
             })
             .collect();
-        let book = world.book();
+        let store = world.store();
         let by = Actor::on_timeout("test");
-        let settling = tokio::spawn(async move { book.settle(&closings, &by, None).await.unwrap().items });
+        let settling = tokio::spawn(async move { store.settle(&closings, &by, None).await.unwrap().items });
         eventually("settling waits for the first", async || world.waiting_for_locks().await == 1).await;
         sqlx::query(AssertSqlSafe(lock.as_str())).bind(&last).execute(&world.pool).await.expect("the last is free");
         transaction.commit().await.unwrap();

@@ -3,22 +3,22 @@
 
 use std::time::Duration;
 
-use book::{Actor, BookError, CloseRequest, ItemReply, PaymentOutcome, RefundProgress, RefundStep, Refunds};
 use database::Purpose;
 use gateway_sim::Call::{Query, Refund};
 use gateway_sim::{Mishap, Simulator};
 use http::HeaderMap;
 use order::{Money, OrderId, PaymentFacts, PaymentState, Prepay};
 use shop::Order;
+use store::{Actor, CloseRequest, ItemReply, PaymentOutcome, RefundProgress, RefundStep, Refunds, StoreError};
 use tests::{World, eventually, gateways, impatient, simulator};
 use worker::{Gateways, NotificationError, NotificationOutcome, Notifications, PipelineSettings};
 
 /// An order that the shop closed although its trade was open, and whose customer has paid since.
 pub(crate) async fn late_payment(world: &World, simulator: &Simulator, plan: &[(gateway_sim::Call, Mishap)]) -> Order {
     let order = world.order_at_gateway(simulator, plan).await;
-    let (book, closing, by) = (world.book(), [closing(&order)], Actor::on_timeout("test"));
+    let (store, closing, by) = (world.store(), [closing(&order)], Actor::on_timeout("test"));
     loop {
-        match book.settle(&closing, &by, None).await {
+        match store.settle(&closing, &by, None).await {
             Err(error) if is_passing(&error) => {}
             // Others who close at this moment hold the same stock.
             Ok(settled) if settled.items.values().any(|item| matches!(item, ItemReply::Locked(_))) => {}
@@ -30,8 +30,8 @@ pub(crate) async fn late_payment(world: &World, simulator: &Simulator, plan: &[(
 }
 
 /// No fault of the orders: on a busy machine a statement may take too long. The same call again will do.
-pub(crate) fn is_passing(error: &BookError) -> bool {
-    matches!(error, BookError::Unavailable(_) | BookError::Busy(_) | BookError::Slow(_))
+pub(crate) fn is_passing(error: &StoreError) -> bool {
+    matches!(error, StoreError::Unavailable(_) | StoreError::Busy(_) | StoreError::Slow(_))
 }
 
 /// The payment as the gateway was asked for it.
@@ -71,7 +71,7 @@ pub(crate) async fn deliver(
 ) -> NotificationOutcome {
     loop {
         match notifications.take("wechat", &headers, &body).await {
-            Err(NotificationError::Book(error)) if is_passing(&error) => {}
+            Err(NotificationError::Store(error)) if is_passing(&error) => {}
             taken => return taken.unwrap(),
         }
     }

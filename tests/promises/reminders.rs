@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use book::{ReminderAction, ReminderSearch, Reminders};
 use database::Purpose;
 use gateway_sim::{Call, Mishap};
 use reqwest::StatusCode;
 use serde_json::{Value, json};
+use store::{ReminderAction, ReminderSearch, Reminders};
 use tests::{EndpointFile, Receiver, ShopService, World, endpoint, eventually, impatient_command, simulator};
 
 use crate::api::Server;

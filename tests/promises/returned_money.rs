@@ -3,12 +3,12 @@
 
 use std::time::Duration;
 
-use book::PaymentOutcome;
 use gateway_sim::Call::Refund;
 use gateway_sim::{Mishap, Simulator, State};
 use order::OrderId;
 use payment::PaymentGateway as _;
 use shop::{NewOrder, Order};
+use store::PaymentOutcome;
 use tests::{World, eventually, gateways, impatient, simulator, wechat};
 use worker::{NotificationOutcome, PipelineSettings};
 

@@ -3,7 +3,6 @@
 
 use std::time::Duration;
 
-use book::{BookError, OrderBook as _};
 use broker::{BrokerUser, users};
 use database::{Client, DatabaseUrl, PoolSettings, Purpose};
 use lapin::options::{
@@ -14,6 +13,7 @@ use lapin::{BasicProperties, Connection, ConnectionProperties, ExchangeKind};
 use reqwest::Method;
 use serde_json::{Value, json};
 use sqlx::{AssertSqlSafe, Connection as _, PgConnection};
+use store::{OrderStore as _, StoreError};
 use tests::{
     EndpointFile, Process, Receiver, Reply, ShopService, World, endpoint, eventually, gateways, impatient, management,
     read, simulator,
@@ -21,7 +21,7 @@ use tests::{
 use url::Url;
 use worker::PipelineSettings;
 
-use crate::elsewhere::book_by;
+use crate::elsewhere::store_by;
 use crate::elsewhere_payments::trade;
 
 const PASSWORD: &str = "secret-of-a-test";
@@ -334,17 +334,17 @@ async fn every_function_is_granted_to_a_role_or_called_by_other_functions_alone(
 async fn orders_of_a_shops_service_need_the_role_of_the_mirror_and_no_more() {
     let (world, simulator, shop) = (World::new().await, simulator().await, ShopService::default());
     let roles = DatabaseRoles::create(&world).await;
-    let book = book_by(roles.client("worker", Purpose::Settle), &shop);
-    let refused = book.ready().await;
+    let store = store_by(roles.client("worker", Purpose::Settle), &shop);
+    let refused = store.ready().await;
     assert!(
-        matches!(&refused, Err(BookError::Misconfigured(why)) if why.contains("permission denied for table orders")),
+        matches!(&refused, Err(StoreError::Misconfigured(why)) if why.contains("permission denied for table orders")),
         "{refused:?}"
     );
     let login = DatabaseRoles::login(&world, "worker");
     world.execute(&format!("grant {}_mirror to {login}", world.vhost)).await;
-    book.ready().await.unwrap();
+    store.ready().await.unwrap();
 
-    let worker = world.worker_settling(book, gateways(&simulator, impatient()), PipelineSettings::default());
+    let worker = world.worker_settling(store, gateways(&simulator, impatient()), PipelineSettings::default());
     let foreign = world.foreign().await;
     for id in ["closed", "paid", "late", "cancelled"] {
         trade(&shop, &simulator, id);

@@ -45,7 +45,7 @@ async fn nonsense_is_refused() {
 
 /// Returns the plan of a statement that the worker runs for every order, on a connection of the worker.
 pub(crate) async fn plan(world: &World, name: &str, arguments: &str) -> String {
-    let statements = book::order_statements();
+    let statements = store::order_statements();
     let (_, statement) = statements.iter().find(|(known, _)| *known == name).expect("a statement with this name");
     let client = world.client(1, Purpose::Settle);
     let rows = client.within(

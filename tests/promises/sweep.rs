@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use book::Timers;
 use database::Purpose;
 use shop::NewOrder;
+use store::Timers;
 use tests::{Counted, Process, World, eventually, gateways, impatient, simulator};
 use tokio_util::sync::CancellationToken;
 use worker::{GatewaySettings, Gateways, SharedTimers, Sweep, SweepSettings, WorkerMetrics};
@@ -26,7 +26,7 @@ pub(crate) struct Sweeping {
 pub(crate) fn sweep(world: &World, gateways: &Gateways, settings: SweepSettings, shutdown: CancellationToken) -> Sweep {
     let client = world.client(2, Purpose::Settle);
     let timers = SharedTimers::new(Timers::new(client.clone()), None, gateways.metrics(), shutdown.clone());
-    Sweep::new(worker::SharedBook::new(world.book()), timers, client, gateways, settings, shutdown)
+    Sweep::new(worker::SharedStore::new(world.store()), timers, client, gateways, settings, shutdown)
 }
 
 impl Sweeping {

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use book::Timers;
 use database::Purpose;
 use lapin::BasicProperties;
 use order::TimerState;
 use outbox::{Timer, TimerDue, arm_timer, timer};
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
+use store::Timers;
 use tests::{World, eventually};
 use tokio_util::sync::CancellationToken;
 use worker::{Gateways, OutcomeKind, SharedTimers, Sweep, SweepSettings};
@@ -178,8 +178,8 @@ async fn the_sweep_fires_what_no_message_brings_and_deletes_what_ended_long_ago(
         page_orders: 100,
         keep_timers: Duration::from_hours(1),
     };
-    let book = worker::SharedBook::new(world.book());
-    let sweep = tokio::spawn(Sweep::new(book, timers, client, &gateways, settings, shutdown.clone()).run());
+    let store = worker::SharedStore::new(world.store());
+    let sweep = tokio::spawn(Sweep::new(store, timers, client, &gateways, settings, shutdown.clone()).run());
     let left = "select count(*) from timers where state = 'armed'";
     eventually("all are fired but one", async || world.number(left).await == 1).await;
     eventually("the old are deleted", async || world.number("select count(*) from timers").await == 401).await;

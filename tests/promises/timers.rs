@@ -3,12 +3,12 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
-use book::{FireRequest, Timers};
 use database::Purpose;
 use lapin::BasicProperties;
 use order::{Deadline, TimerId, TimerState};
 use outbox::{Timer, TimerDue, arm_timer, cancel_timer, timer};
 use serde_json::{Value, json};
+use store::{FireRequest, Timers};
 use tests::{Foreign, Roles, World, eventually};
 use time::OffsetDateTime;
 use worker::OutcomeKind;
@@ -165,11 +165,11 @@ async fn the_last_call_wins_and_the_same_call_changes_nothing() {
 async fn fire_as_loaded(world: &World, name: &str, change: impl AsyncFnOnce()) -> bool {
     let timers = Timers::new(world.client(2, Purpose::Settle));
     let loaded = timers.load(&[id(name)]).await.unwrap();
-    let book::ItemReply::Done(facts) = loaded.items[&id(name)] else { panic!("{name} is there") };
+    let store::ItemReply::Done(facts) = loaded.items[&id(name)] else { panic!("{name} is there") };
     change().await;
     let firing = FireRequest { id: id(name), due: facts.due, revision: facts.revision };
     let fired = timers.fire(&[firing], None).await.unwrap();
-    matches!(fired.items.get(&id(name)), Some(book::ItemReply::Done(_)))
+    matches!(fired.items.get(&id(name)), Some(store::ItemReply::Done(_)))
 }
 
 #[tokio::test]
@@ -212,14 +212,14 @@ async fn arming_at_the_moment_of_firing_gives_each_revision_one_event() {
     let due = TimerDue::After(Duration::ZERO);
     assert_eq!(arm_timer(&mut transaction, &id("held:1"), due, Some("2")).await.unwrap(), 2);
     let loaded = timers.load(&[id("held:1")]).await.unwrap();
-    let book::ItemReply::Done(facts) = loaded.items[&id("held:1")] else { panic!("it is there") };
+    let store::ItemReply::Done(facts) = loaded.items[&id("held:1")] else { panic!("it is there") };
     let firing = FireRequest { id: id("held:1"), due: facts.due, revision: facts.revision };
     assert_eq!(firing.revision, 1, "what is not committed is not seen");
     let fired = timers.fire(std::slice::from_ref(&firing), None).await.unwrap();
-    assert!(matches!(fired.items[&id("held:1")], book::ItemReply::Locked(_)));
+    assert!(matches!(fired.items[&id("held:1")], store::ItemReply::Locked(_)));
     transaction.commit().await.unwrap();
     let fired = timers.fire(&[firing], None).await.unwrap();
-    assert!(matches!(fired.items[&id("held:1")], book::ItemReply::Changed), "it stands otherwise now");
+    assert!(matches!(fired.items[&id("held:1")], store::ItemReply::Changed), "it stands otherwise now");
     assert!(fire_as_loaded(&world, "held:1", async || {}).await);
     assert_eq!(event_ids(&world).await, ["timer:held:1:2"]);
 
@@ -284,14 +284,14 @@ async fn a_timer_that_is_armed_for_the_past_is_late_from_its_arming_on_and_no_ca
     let timers = Timers::new(world.client(2, Purpose::Settle));
     let long_ago = TimerDue::At("2000-01-01T00:00:00Z".parse().unwrap());
     arm_timer(&mut *world.connection().await, &id("past:1"), long_ago, None).await.unwrap();
-    let page = book::PageRequest { grace: Duration::from_secs(60), after: None, orders_max: 10 };
+    let page = store::PageRequest { grace: Duration::from_secs(60), after: None, orders_max: 10 };
     assert!(timers.overdue(&page).await.unwrap().ids.is_empty());
     world.audit().await;
     let loaded = timers.load(&[id("past:1")]).await.unwrap();
-    let book::ItemReply::Done(facts) = loaded.items[&id("past:1")] else { panic!("it is there") };
+    let store::ItemReply::Done(facts) = loaded.items[&id("past:1")] else { panic!("it is there") };
     let firing = FireRequest { id: id("past:1"), due: facts.due, revision: facts.revision };
     let fired = timers.fire(&[firing], None).await.unwrap();
-    let book::ItemReply::Done(fired) = fired.items[&id("past:1")] else { panic!("it has fired") };
+    let store::ItemReply::Done(fired) = fired.items[&id("past:1")] else { panic!("it has fired") };
     assert!(fired.lateness < Duration::from_secs(60), "{fired:?}");
     world.close().await;
 }

@@ -155,7 +155,7 @@ async fn the_doctor_names_a_gateway_for_which_orders_wait_in_silence() {
     }
     let registered = gateways(&simulator, impatient());
     let client = world.client(1, database::Purpose::Shop);
-    assert_eq!(book::register_gateways(&client, &registered.entries(), None).await.unwrap(), []);
+    assert_eq!(store::register_gateways(&client, &registered.entries(), None).await.unwrap(), []);
     let mut command = impatient_command(&world, &simulator, "relay,worker,sweep");
     for (name, _) in alipay_environment(&simulator) {
         command.env_remove(name);

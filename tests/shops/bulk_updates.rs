@@ -1,6 +1,6 @@
 //! Rows with the same change get one statement, which must have the effect of a statement per row.
 
-use book::{Actor, ClosedOrder, ItemReply, Reply};
+use store::{Actor, ClosedOrder, ItemReply, Reply};
 use tests::World;
 
 use crate::shop::{Shop, load, reply_of};
@@ -27,9 +27,9 @@ async fn mall(world: &World, lines: &[(u32, u32)]) -> Shop {
 
 /// Closes all orders together, in a new process.
 async fn close(world: &World, shop: &Shop) -> Reply<ClosedOrder> {
-    let (book, ids) = (shop.book(world), shop.texts("select id from oms_order").await);
-    let requests = load(&*book, &ids.iter().map(String::as_str).collect::<Vec<_>>()).await;
-    book.settle(&requests, &Actor::on_timeout("test"), None).await.unwrap()
+    let (store, ids) = (shop.store(world), shop.texts("select id from oms_order").await);
+    let requests = load(&*store, &ids.iter().map(String::as_str).collect::<Vec<_>>()).await;
+    store.settle(&requests, &Actor::on_timeout("test"), None).await.unwrap()
 }
 
 async fn reserved(shop: &Shop) -> Vec<String> {

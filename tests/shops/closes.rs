@@ -1,8 +1,8 @@
 use std::collections::BTreeSet;
 
-use book::{Actor, ItemReply};
 use mysql::LoadedShopOrder;
 use order::OrderStatus;
+use store::{Actor, ItemReply};
 use tests::{World, eventually, read};
 
 use crate::shop::{Shop, Tables, id, load};
@@ -67,12 +67,12 @@ async fn closes(name: &'static str, table: &str, key: &str) {
     assert_eq!(differences(&before, &after, &start, &end), expected);
 
     // A second close changes nothing, whether the order has ended before or since it was loaded.
-    let book = shop.book(&world);
+    let store = shop.store(&world);
     let texts: Vec<&str> = all.iter().map(String::as_str).collect();
-    let requests = load(&*book, &texts).await;
+    let requests = load(&*store, &texts).await;
     let due: Vec<&str> = due.iter().filter_map(|line| line.split(' ').nth(1)).collect();
     let again = requests.into_iter().filter(|request| due.contains(&request.id.as_str())).collect::<Vec<_>>();
-    let reply = book.settle(&again, &Actor::on_timeout("test"), None).await.unwrap();
+    let reply = store.settle(&again, &Actor::on_timeout("test"), None).await.unwrap();
     assert!(reply.items.values().all(|item| *item == ItemReply::Changed), "{reply:?}");
     assert_eq!(shop.tables().await, after);
     world.audit().await;
@@ -111,8 +111,8 @@ async fn points_of_two_orders_that_close_together_are_recorded_one_after_the_oth
     let points =
         "select concat_ws(' ', biz_id, point, total_point - (select point from member_user where id = user_id))
                   from member_point_record order by id desc limit 2";
-    let book = shop.book(&world);
-    let reply = book.settle(&load(&*book, &["1001", "1002"]).await, &Actor::on_timeout("test"), None).await.unwrap();
+    let store = shop.store(&world);
+    let reply = store.settle(&load(&*store, &["1001", "1002"]).await, &Actor::on_timeout("test"), None).await.unwrap();
     assert!(reply.items.values().all(|item| matches!(item, ItemReply::Done(_))), "{reply:?}");
     assert_eq!(shop.texts(points).await, ["1002 7 0", "1001 50 -7"]);
     world.close().await;

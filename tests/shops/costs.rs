@@ -1,8 +1,8 @@
 //! The work for an order does not grow with the number of other orders or customers.
 
-use book::{Actor, ItemReply, RemoteOrder, RemotePayment, ShopSearch};
 use database::Purpose;
 use order::{Deadline, Money, OrderStatus, Prepay};
+use store::{Actor, ItemReply, RemoteOrder, RemotePayment, ShopSearch};
 use tests::{World, read_by};
 use time::OffsetDateTime;
 
@@ -51,10 +51,10 @@ async fn returning_a_coupon_of_mall_does_not_read_those_of_other_members() {
          analyze table sms_coupon_history",
     )
     .await;
-    let book = shop.book(&world);
-    let requests = load(&*book, &["101"]).await;
+    let store = shop.store(&world);
+    let requests = load(&*store, &["101"]).await;
     let before = shop.status("Handler_read_next").await;
-    let reply = book.settle(&requests, &Actor::on_timeout("test"), None).await.unwrap();
+    let reply = store.settle(&requests, &Actor::on_timeout("test"), None).await.unwrap();
     assert!(matches!(reply_of(&reply, "101"), ItemReply::Done(_)), "{reply:?}");
     let entries = shop.status("Handler_read_next").await - before;
     assert!(entries < 200, "{entries} entries of indexes were read");

@@ -1,8 +1,8 @@
 //! Orders change while they close, statements fail, and processes die in between.
 
-use book::{Actor, BookError, ItemReply, PageRequest, Payment, PaymentOutcome};
 use mysql::ShopFile;
 use order::{Money, Receipt};
+use store::{Actor, ItemReply, PageRequest, Payment, PaymentOutcome, StoreError};
 use tests::{World, eventually, repository};
 
 use crate::shop::{Shop, add_orders, id, load, reply_of};
@@ -15,26 +15,26 @@ fn by() -> Actor {
 async fn an_order_that_changes_after_it_was_loaded_stays_as_it_is() {
     let world = World::new().await;
     let shop = Shop::open(&world, "mall").await;
-    let book = shop.book(&world);
-    let requests = load(&*book, &["101", "104"]).await;
+    let store = shop.store(&world);
+    let requests = load(&*store, &["101", "104"]).await;
     shop.execute("update oms_order set status = 1, payment_time = now() where id = 101").await;
-    let reply = book.settle(&requests, &by(), None).await.unwrap();
+    let reply = store.settle(&requests, &by(), None).await.unwrap();
     assert_eq!(*reply_of(&reply, "101"), ItemReply::Changed);
     assert!(matches!(reply_of(&reply, "104"), ItemReply::Done(_)));
     // The amount counts, too, since the gateway was asked about it.
     shop.execute("update oms_order set status = 0 where id = 104").await;
-    let requests = load(&*book, &["104"]).await;
+    let requests = load(&*store, &["104"]).await;
     shop.execute("update oms_order set pay_amount = 1 where id = 104").await;
-    let reply = book.settle(&requests, &by(), None).await.unwrap();
+    let reply = store.settle(&requests, &by(), None).await.unwrap();
     assert_eq!(*reply_of(&reply, "104"), ItemReply::Changed);
     assert_eq!(shop.texts("select status from oms_order where id in (101, 104) order by id").await, ["1", "0"]);
     // Staff have changed the lines: the present ones count.
-    let requests = load(&*book, &["104"]).await;
+    let requests = load(&*store, &["104"]).await;
     shop.execute(
         "update oms_order_item set product_quantity = 2 where order_id = 104; update pms_sku_stock set lock_stock = 9",
     )
     .await;
-    book.settle(&requests, &by(), None).await.unwrap();
+    store.settle(&requests, &by(), None).await.unwrap();
     assert_eq!(shop.texts("select lock_stock from pms_sku_stock where id = 201").await, ["7"]);
     world.close().await;
 }
@@ -52,10 +52,10 @@ async fn a_statement_that_fails_for_one_order_fails_it_alone() {
              if new.id = 1008 then insert into ums_member (no_such_column) values (1); end if",
     )
     .await;
-    let book = shop.book(&world);
+    let store = shop.store(&world);
     let ids: Vec<String> = (1001..=1040).map(|number| number.to_string()).collect();
-    let requests = load(&*book, &ids.iter().map(String::as_str).collect::<Vec<_>>()).await;
-    let reply = book.settle(&requests, &by(), None).await.unwrap();
+    let requests = load(&*store, &ids.iter().map(String::as_str).collect::<Vec<_>>()).await;
+    let reply = store.settle(&requests, &by(), None).await.unwrap();
     assert_eq!(reply.items.values().filter(|item| matches!(item, ItemReply::Done(_))).count(), 38);
     let ItemReply::Refused(why) = reply_of(&reply, "1007") else { panic!("{reply:?}") };
     assert!(why.contains("mall.toml, line 32") && why.contains("matched no row") && why.contains("999"), "{why}");
@@ -64,8 +64,8 @@ async fn a_statement_that_fails_for_one_order_fails_it_alone() {
     assert_eq!(shop.texts("select lock_stock from pms_sku_stock where id = 202").await, ["2"]);
     assert_eq!(shop.texts("select status from oms_order where id in (1007, 1008)").await, ["0", "0"]);
     // Alone, the order may or may not be at fault, which others show.
-    let requests = load(&*book, &["1007"]).await;
-    assert!(matches!(book.settle(&requests, &by(), None).await, Err(BookError::Refused(_))));
+    let requests = load(&*store, &["1007"]).await;
+    assert!(matches!(store.settle(&requests, &by(), None).await, Err(StoreError::Refused(_))));
     world.close().await;
 }
 
@@ -80,9 +80,9 @@ async fn orders_that_fail_before_a_problem_of_all_ends_close_after_it() {
              if moment() < 3 then signal sqlstate '45000' set message_text = 'frozen'; end if",
     )
     .await;
-    let book = shop.book(&world);
-    let requests = load(&*book, &["1001", "1002", "1003", "1004"]).await;
-    let reply = book.settle(&requests, &by(), None).await.unwrap();
+    let store = shop.store(&world);
+    let requests = load(&*store, &["1001", "1002", "1003", "1004"]).await;
+    let reply = store.settle(&requests, &by(), None).await.unwrap();
     assert!(reply.items.values().all(|item| matches!(item, ItemReply::Done(_))), "{reply:?}");
     assert_eq!(shop.texts("select lock_stock from pms_sku_stock where id = 202").await, ["0"]);
     world.close().await;
@@ -92,31 +92,31 @@ async fn orders_that_fail_before_a_problem_of_all_ends_close_after_it() {
 async fn orders_with_a_common_trade_close_together_or_not_at_all() {
     let world = World::new().await;
     let shop = Shop::open(&world, "mall4j").await;
-    let book = shop.book(&world);
+    let store = shop.store(&world);
     // An empty number is none, so these orders have nothing in common.
     shop.execute("update tz_order_settlement set pay_no = '' where pay_no = 'P900'").await;
-    let requests = load(&*book, &["801", "802"]).await;
+    let requests = load(&*store, &["801", "802"]).await;
     assert_ne!(requests[0].revision, requests[1].revision);
     shop.execute("update tz_order_settlement set pay_no = 'P900' where pay_no = ''").await;
     // The other order has time left, so both wait.
     shop.execute("update tz_order set create_time = utc_timestamp() + interval 8 hour where order_id = 802").await;
-    let requests = load(&*book, &["801", "802"]).await;
+    let requests = load(&*store, &["801", "802"]).await;
     assert_eq!(requests[0].deadline, requests[1].deadline);
     let left = requests[0].deadline.instant() - time::OffsetDateTime::now_utc();
     assert!(left > time::Duration::minutes(25), "{left}");
 
     shop.execute("update tz_order set create_time = '2026-01-05 10:00:00' where order_id = 802").await;
-    let requests = load(&*book, &["801"]).await;
+    let requests = load(&*store, &["801"]).await;
     shop.execute("update tz_order set status = 2, is_payed = 1 where order_id = 802").await;
-    let reply = book.settle(&requests, &by(), None).await.unwrap();
+    let reply = store.settle(&requests, &by(), None).await.unwrap();
     assert_eq!(*reply_of(&reply, "801"), ItemReply::Changed);
-    let loaded = book.load(&[id("801")], None).await.unwrap();
+    let loaded = store.load(&[id("801")], None).await.unwrap();
     assert!(matches!(reply_of(&loaded, "801"), ItemReply::Locked(why) if why.contains("order 802, which is paid")));
 
     // One message closes both, and both are on record.
     shop.execute("update tz_order set status = 1, is_payed = 0 where order_id = 802").await;
-    let requests = load(&*book, &["801"]).await;
-    let reply = book.settle(&requests, &by(), None).await.unwrap();
+    let requests = load(&*store, &["801"]).await;
+    let reply = store.settle(&requests, &by(), None).await.unwrap();
     assert!(matches!(reply_of(&reply, "801"), ItemReply::Done(_)) && reply.items.len() == 1, "{reply:?}");
     assert_eq!(shop.texts("select status from tz_order where order_id in (801, 802)").await, ["6", "6"]);
     assert_eq!(world.number("select count(*) from orders where id in ('801', '802') and status = 'closed'").await, 2);
@@ -127,21 +127,21 @@ async fn orders_with_a_common_trade_close_together_or_not_at_all() {
 async fn a_close_counts_as_ours_although_it_was_not_recorded_at_once() {
     let world = World::new().await;
     let shop = Shop::open(&world, "mall").await;
-    let book = shop.book(&world);
-    let requests = load(&*book, &["101"]).await;
+    let store = shop.store(&world);
+    let requests = load(&*store, &["101"]).await;
     // Overdue's own row is locked while the shop closes the order, so that the record fails.
     let held = world.lock(&id("101")).await;
-    let reply = book.settle(&requests, &by(), None).await.unwrap();
+    let reply = store.settle(&requests, &by(), None).await.unwrap();
     assert_eq!(*reply_of(&reply, "101"), ItemReply::Changed);
     // Another process tries as well, and finds the order closed.
-    let other = shop.book(&world);
+    let other = shop.store(&world);
     let reply = other.settle(&requests, &by(), None).await.unwrap();
     assert_eq!(*reply_of(&reply, "101"), ItemReply::Changed);
     drop(held);
     // An order that a customer cancels is not ours, although an attempt has failed.
-    let requests = load(&*book, &["104"]).await;
+    let requests = load(&*store, &["104"]).await;
     shop.execute("update oms_order_item set product_sku_id = 999 where order_id = 104").await;
-    assert!(book.settle(&requests, &by(), None).await.is_err());
+    assert!(store.settle(&requests, &by(), None).await.is_err());
     shop.execute("update oms_order set status = 4 where id = 104").await;
     // As long as the attempt may still run, its own process decides.
     let ids = [id("101"), id("104")];
@@ -161,16 +161,16 @@ async fn a_close_counts_as_ours_although_it_was_not_recorded_at_once() {
 async fn a_cancelled_order_stays_cancelled_if_a_process_has_seen_it_open_a_moment_ago() {
     let world = World::new().await;
     let shop = Shop::open(&world, "mall").await;
-    let book = shop.book(&world);
-    load(&*book, &["101"]).await;
+    let store = shop.store(&world);
+    load(&*store, &["101"]).await;
     shop.execute("update oms_order set status = 4 where id = 101").await;
     shop.create_moments().await;
-    load(&*book, &["101"]).await;
+    load(&*store, &["101"]).await;
     assert_eq!(world.status(&id("101")).await, "cancelled");
-    // The first time that this book loads the order, it finds it as it was before.
+    // The first time that this store loads the order, it finds it as it was before.
     let text = std::fs::read_to_string(shop.file()).unwrap();
     let text = text.replace("status = 0 and", "(status = 0 or moment() = 1) and");
-    let late = shop.book_by(&world, ShopFile::parse("shop.toml", &text).unwrap());
+    let late = shop.store_by(&world, ShopFile::parse("shop.toml", &text).unwrap());
     late.load(&[id("101")], None).await.unwrap();
     assert_eq!(shop.texts("select moment()").await, ["3"], "it was loaded twice");
     assert_eq!(world.status(&id("101")).await, "cancelled");
@@ -179,7 +179,7 @@ async fn a_cancelled_order_stays_cancelled_if_a_process_has_seen_it_open_a_momen
         .execute("insert into shop_closes values ('101', gen_random_uuid(), now(), now() - interval '1 minute')")
         .await;
     let page = PageRequest { grace: std::time::Duration::ZERO, after: None, orders_max: 1 };
-    book.overdue(&page).await.unwrap();
+    store.overdue(&page).await.unwrap();
     assert_eq!(world.number("select count(*) from shop_closes").await, 0);
     world.close().await;
 }
@@ -192,7 +192,7 @@ async fn an_order_of_which_overdue_has_heard_closes_without_a_further_message() 
     process.says("running").await;
     // Orders that have been due for longer would be found in another way, too.
     shop.execute("update oms_order set create_time = utc_timestamp() + interval 6 hour where id = 101").await;
-    shop.book(&world).load(&[id("101")], None).await.unwrap();
+    shop.store(&world).load(&[id("101")], None).await.unwrap();
     world.becomes(&id("101"), "closed").await;
     assert_eq!(shop.texts("select status from oms_order where id in (101, 104) order by id").await, ["4", "0"]);
     process.stop().await;
@@ -207,9 +207,9 @@ async fn a_payment_that_other_tables_show_wins_although_the_order_is_locked() {
     shop.create_moments().await;
     let text = std::fs::read_to_string(shop.file()).unwrap();
     let text = text.replace("delete_status = 0\"", "delete_status = 0 and (id <> 101 or moment() < 3)\"");
-    let book = shop.book_by(&world, ShopFile::parse("shop.toml", &text).unwrap());
-    let requests = load(&*book, &["101", "104"]).await;
-    let reply = book.settle(&requests, &by(), None).await.unwrap();
+    let store = shop.store_by(&world, ShopFile::parse("shop.toml", &text).unwrap());
+    let requests = load(&*store, &["101", "104"]).await;
+    let reply = store.settle(&requests, &by(), None).await.unwrap();
     assert_eq!(*reply_of(&reply, "101"), ItemReply::Changed);
     assert!(matches!(reply_of(&reply, "104"), ItemReply::Done(_)), "{reply:?}");
     assert_eq!(shop.texts("select status from oms_order where id in (101, 104) order by id").await, ["0", "4"]);
@@ -223,8 +223,8 @@ async fn lines_that_change_while_the_close_waits_for_their_order_count_whatever_
     // With a log of statements, the server allows only REPEATABLE READ.
     let options = ["--log-bin", "--server-id=1", "--binlog-format=STATEMENT"];
     let shop = Shop::open_with(&world, "yudao", &options).await;
-    let book = shop.book(&world);
-    let requests = load(&*book, &["1002"]).await;
+    let store = shop.store(&world);
+    let requests = load(&*store, &["1002"]).await;
     let mut staff = shop.connect("yudao").await;
     let edit = "begin; select id from trade_order where id = 1002 for update;
                 update trade_order_item set `count` = `count` + 3 where order_id = 1002;
@@ -232,7 +232,7 @@ async fn lines_that_change_while_the_close_waits_for_their_order_count_whatever_
     sqlx::raw_sql(edit).execute(&mut staff).await.unwrap();
     // A close waits for a second, and is then tried again.
     let closing = eventually("the order closes", async || {
-        let reply = book.settle(&requests, &by(), None).await;
+        let reply = store.settle(&requests, &by(), None).await;
         reply.is_ok_and(|reply| matches!(reply_of(&reply, "1002"), ItemReply::Done(_)))
     });
     let editing = async {
@@ -261,10 +261,10 @@ async fn lines_that_change_while_many_orders_close_count() {
              end if",
     )
     .await;
-    let book = shop.book(&world);
+    let store = shop.store(&world);
     let ids: Vec<String> = (1001..=1040).map(|number| number.to_string()).collect();
-    let requests = load(&*book, &ids.iter().map(String::as_str).collect::<Vec<_>>()).await;
-    let reply = book.settle(&requests, &by(), None).await.unwrap();
+    let requests = load(&*store, &ids.iter().map(String::as_str).collect::<Vec<_>>()).await;
+    let reply = store.settle(&requests, &by(), None).await.unwrap();
     assert!(reply.items.values().all(|item| matches!(item, ItemReply::Done(_))), "{reply:?}");
     assert_eq!(shop.texts("select lock_stock from pms_sku_stock where id = 202").await, ["0"]);
     world.close().await;
@@ -293,9 +293,9 @@ must_change = ["insert into notes values (:order_id, :number, 1-:amount, :at) --
 
 # Reserved stock."#;
     shop.edit(&[("# Reserved stock.", step)]);
-    let book = shop.book(&world);
-    let requests = load(&*book, &["2001", "2002", "2003", "2004", "2005"]).await;
-    let reply = book.settle(&requests, &by(), None).await.unwrap();
+    let store = shop.store(&world);
+    let requests = load(&*store, &["2001", "2002", "2003", "2004", "2005"]).await;
+    let reply = store.settle(&requests, &by(), None).await.unwrap();
     assert!(reply.items.values().all(|item| matches!(item, ItemReply::Done(_))), "{reply:?}");
     assert_eq!(shop.texts("select note from notes order by order_id").await, TEXTS);
     assert_eq!(shop.texts("select distinct concat(amount, ' ', at) from notes").await, ["2.50 2026-01-05 10:00:00"]);
@@ -307,7 +307,7 @@ async fn an_id_means_one_order_whatever_the_server_makes_of_it() {
     let world = World::new().await;
     let shop = Shop::open(&world, "mall").await;
     let ids = ["101abc", "0101", "101.0", "1e2", "101"].map(id);
-    let loaded = shop.book(&world).load(&ids, None).await.unwrap();
+    let loaded = shop.store(&world).load(&ids, None).await.unwrap();
     for id in &ids[..4] {
         assert_eq!(loaded.items[id], ItemReply::Unknown, "{id}");
     }
@@ -333,12 +333,12 @@ async fn an_id_means_one_order_whatever_the_server_makes_of_it() {
         [[close.step]]
         must_change = ["update pms_sku_stock s join shop_order o on o.sku = s.id set s.lock_stock = s.lock_stock - 1 where o.id = :order_id"]
     "#;
-    let book = shop.book_by(&world, ShopFile::parse("shop.toml", text).unwrap());
-    let loaded = book.load(&["a1", "A1", "订单-'2"].map(id), None).await.unwrap();
+    let store = shop.store_by(&world, ShopFile::parse("shop.toml", text).unwrap());
+    let loaded = store.load(&["a1", "A1", "订单-'2"].map(id), None).await.unwrap();
     assert_eq!(*reply_of(&loaded, "a1"), ItemReply::Unknown);
-    let requests = load(&*book, &["A1", "订单-'2"]).await;
+    let requests = load(&*store, &["A1", "订单-'2"]).await;
     assert_eq!(requests[0].deadline.to_string(), "2026-01-05T12:00:00Z");
-    let reply = book.settle(&requests, &by(), None).await.unwrap();
+    let reply = store.settle(&requests, &by(), None).await.unwrap();
     assert!(reply.items.values().all(|item| matches!(item, ItemReply::Done(_))), "{reply:?}");
     assert_eq!(shop.texts("select status from shop_order").await, ["2", "2"]);
     assert_eq!(shop.texts("select lock_stock from pms_sku_stock where id = 201").await, ["2"]);
@@ -366,8 +366,8 @@ async fn orders_wait_for_a_shop_that_is_down() {
 async fn money_goes_back_only_if_overdue_has_closed_the_order() {
     let world = World::new().await;
     let shop = Shop::open(&world, "mall").await;
-    let book = shop.book(&world);
-    book.settle(&load(&*book, &["101"]).await, &by(), None).await.unwrap();
+    let store = shop.store(&world);
+    store.settle(&load(&*store, &["101"]).await, &by(), None).await.unwrap();
     // The shop has a status that the file does not know.
     shop.execute("update oms_order set status = 9 where id = 104").await;
     let payment = |text: &str| Payment {
@@ -383,8 +383,8 @@ async fn money_goes_back_only_if_overdue_has_closed_the_order() {
         refund_no: format!("refund-{text}"),
     };
     let payments = ["101", "102", "103", "104"].map(payment);
-    load(&*book, &["102", "103", "104"]).await;
-    let reply = book.pay(&payments, &by(), None).await.unwrap();
+    load(&*store, &["102", "103", "104"]).await;
+    let reply = store.pay(&payments, &by(), None).await.unwrap();
     assert_eq!(*reply_of(&reply, "101"), ItemReply::Done(PaymentOutcome::Late));
     assert!(matches!(reply_of(&reply, "102"), ItemReply::Locked(why) if why.contains("not recorded")), "{reply:?}");
     assert!(matches!(reply_of(&reply, "103"), ItemReply::Done(_)), "{reply:?}");
@@ -394,9 +394,9 @@ async fn money_goes_back_only_if_overdue_has_closed_the_order() {
     // The customer has paid twice.
     let again = Payment { trade_no: "second".to_owned(), ..payment("103") };
     let again = Payment { receipt: Receipt { transaction_id: "second".to_owned(), ..again.receipt.clone() }, ..again };
-    let reply = book.pay(std::slice::from_ref(&again), &by(), None).await.unwrap();
+    let reply = store.pay(std::slice::from_ref(&again), &by(), None).await.unwrap();
     assert_eq!(*reply_of(&reply, "103"), ItemReply::Done(PaymentOutcome::Duplicate));
-    let reply = book.pay(&[payment("103")], &by(), None).await.unwrap();
+    let reply = store.pay(&[payment("103")], &by(), None).await.unwrap();
     assert_eq!(*reply_of(&reply, "103"), ItemReply::Done(PaymentOutcome::AlreadyRecorded));
     world.close().await;
 }
@@ -440,17 +440,17 @@ async fn a_database_that_is_away_is_named_wherever_operators_look() {
 async fn orders_wait_while_a_table_lacks_a_column() {
     let world = World::new().await;
     let shop = Shop::open(&world, "mall").await;
-    let book = shop.book(&world);
-    let requests = load(&*book, &["101", "104"]).await;
+    let store = shop.store(&world);
+    let requests = load(&*store, &["101", "104"]).await;
     shop.execute("alter table pms_sku_stock rename column lock_stock to held").await;
-    let failed = book.settle(&requests, &by(), None).await;
-    assert!(matches!(&failed, Err(BookError::Misconfigured(why)) if why.contains("lock_stock")), "{failed:?}");
+    let failed = store.settle(&requests, &by(), None).await;
+    assert!(matches!(&failed, Err(StoreError::Misconfigured(why)) if why.contains("lock_stock")), "{failed:?}");
     let mut doctor = world.command(&["doctor"]);
     doctor.env("OVERDUE_SHOP_FILE", shop.file()).env("OVERDUE_SHOP_DATABASE_URL", shop.url());
     let text = String::from_utf8(doctor.output().await.unwrap().stdout).unwrap();
     assert!(text.contains("mall.toml, line 32") && text.contains("lock_stock"), "{text}");
     shop.execute("alter table pms_sku_stock rename column held to lock_stock").await;
-    let reply = book.settle(&requests, &by(), None).await.unwrap();
+    let reply = store.settle(&requests, &by(), None).await.unwrap();
     assert!(reply.items.values().all(|item| matches!(item, ItemReply::Done(_))), "{reply:?}");
     world.close().await;
 }

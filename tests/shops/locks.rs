@@ -1,9 +1,9 @@
 //! Customers hold rows that a close needs.
 
-use book::{Actor, ItemReply};
 use mysql::CloseResult;
 use order::OrderId;
 use sqlx::Connection as _;
+use store::{Actor, ItemReply};
 use tests::{World, eventually};
 
 use crate::shop::{Shop, close, id, load, reply_of};
@@ -25,18 +25,18 @@ async fn a_row_that_a_customer_holds_delays_only_the_orders_that_need_it() {
     for (number, held) in held_rows.into_iter().enumerate() {
         shop.execute("update oms_order set status = 0 where id = 104; update pms_sku_stock set lock_stock = 9").await;
         // Another process does not know yet what was held before.
-        let book = shop.book(&world);
-        let requests = load(&*book, &["101", "104"]).await;
+        let store = shop.store(&world);
+        let requests = load(&*store, &["101", "104"]).await;
         let held = shop.hold(held).await;
-        let reply = book.settle(&requests, &by(), None).await.unwrap();
+        let reply = store.settle(&requests, &by(), None).await.unwrap();
         assert!(matches!(reply_of(&reply, "101"), ItemReply::Locked(_)), "{reply:?}");
         assert!(matches!(reply_of(&reply, "104"), ItemReply::Done(_)), "{reply:?}");
         assert_eq!(shop.texts("select lock_stock from pms_sku_stock order by id").await, ["8", "9"]);
         drop(held);
         if number == 2 {
             eventually("the order closes", async || {
-                let requests = load(&*book, &["101"]).await;
-                let reply = book.settle(&requests, &by(), None).await;
+                let requests = load(&*store, &["101"]).await;
+                let reply = store.settle(&requests, &by(), None).await;
                 reply.is_ok_and(|reply| matches!(reply_of(&reply, "101"), ItemReply::Done(_)))
             })
             .await;
@@ -49,13 +49,13 @@ async fn a_row_that_a_customer_holds_delays_only_the_orders_that_need_it() {
 async fn a_customer_gets_a_row_although_a_close_waits_for_another_of_his() {
     let world = World::new().await;
     let shop = Shop::open(&world, "mall").await;
-    let book = shop.book(&world);
+    let store = shop.store(&world);
     // The order has both SKUs. A close that held the one and waited for the other would end the customer's transaction.
-    let requests = load(&*book, &["101"]).await;
+    let requests = load(&*store, &["101"]).await;
     let mut customer = shop.hold("select id from pms_sku_stock where id = 202 for update").await;
     let closing = tokio::spawn({
-        let book = book.clone();
-        async move { book.settle(&requests, &by(), None).await }
+        let store = store.clone();
+        async move { store.settle(&requests, &by(), None).await }
     });
     shop.until_a_transaction_waits().await;
     let take = "update pms_sku_stock set lock_stock = lock_stock + 1 where id = 201; commit";

@@ -3,14 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use book::{Actor, ItemReply, OrderBook, Payment, PaymentOutcome, RemoteOrderTable};
 use database::Purpose;
 use gateway_sim::{Simulator, State};
 use order::{Money, OrderStatus, Receipt};
-use remote::{RemoteBook, ShopServiceSettings, ShopTables};
+use remote::{RemoteStore, ShopServiceSettings, ShopTables};
 use secrecy::SecretString;
 use serde_json::Value;
 use signed::{Environment, RandomNonce, SystemClock};
+use store::{Actor, ItemReply, OrderStore, Payment, PaymentOutcome, RemoteOrderTable};
 use tests::{Process, SHOP_KEY, World, eventually, eventually_within, simulator, wechat_environment};
 
 use crate::shop::{NOW, Shop, id, load, reply_of};
@@ -137,15 +137,15 @@ async fn a_service_of_the_shop_can_record_a_payment() {
     let client = world.client(4, Purpose::Settle);
     let tables = ShopTables::new(shop.database(), client.clone())
         .recording_payments_by(Some(Arc::new(remote::ShopService::new(&settings, environment).unwrap())));
-    let book = RemoteBook::new(Arc::new(tables), RemoteOrderTable::new(client));
-    load(&book, &["401"]).await;
+    let store = RemoteStore::new(Arc::new(tables), RemoteOrderTable::new(client));
+    load(&store, &["401"]).await;
     let (by, payment) = (Actor::on_timeout("test"), [payment("401", "20260105100001", "4200")]);
     // The service has recorded it, but not in the tables.
-    let reply = book.pay(&payment, &by, None).await.unwrap();
+    let reply = store.pay(&payment, &by, None).await.unwrap();
     assert!(matches!(reply_of(&reply, "401"), ItemReply::Locked(why) if why.contains("still waits")), "{reply:?}");
     assert_eq!(service.status("401"), "paid");
     shop.execute("update litemall_order set order_status = 201, pay_time = now() where id = 401").await;
-    let reply = book.pay(&payment, &by, None).await.unwrap();
+    let reply = store.pay(&payment, &by, None).await.unwrap();
     assert_eq!(*reply_of(&reply, "401"), ItemReply::Done(PaymentOutcome::Paid));
     world.close().await;
 }
@@ -159,9 +159,9 @@ async fn a_late_payment_that_the_shop_has_accepted_is_not_refunded() {
          values (405, 1, 'order-2', 101, 19.9, '2026-01-05 10:00:00', '2026-01-05 10:00:00')",
     )
     .await;
-    let book = shop.book(&world);
-    let requests = load(&*book, &["401", "405"]).await;
-    let reply = book.settle(&requests, &Actor::on_timeout("test"), None).await.unwrap();
+    let store = shop.store(&world);
+    let requests = load(&*store, &["401", "405"]).await;
+    let reply = store.settle(&requests, &Actor::on_timeout("test"), None).await.unwrap();
     assert!(reply.items.values().all(|item| matches!(item, ItemReply::Done(_))), "{reply:?}");
     let payments = [("401", "20260105100001"), ("405", "order-2")].map(|(order, trade_no)| {
         simulator.ledger().open(trade_no, 1990, "CNY");
@@ -170,11 +170,11 @@ async fn a_late_payment_that_the_shop_has_accepted_is_not_refunded() {
     });
     // The shop accepts one of them, before or after Overdue hears of it.
     shop.execute("update litemall_order set order_status = 201, pay_time = now() where id = 401").await;
-    let reply = book.pay(&payments, &Actor::on_timeout("test"), None).await.unwrap();
+    let reply = store.pay(&payments, &Actor::on_timeout("test"), None).await.unwrap();
     for order in ["401", "405"] {
         assert_eq!(*reply_of(&reply, order), ItemReply::Done(PaymentOutcome::Late), "{reply:?}");
     }
-    let kept = book.load(&[id("401")], None).await.unwrap();
+    let kept = store.load(&[id("401")], None).await.unwrap();
     assert!(matches!(reply_of(&kept, "401"), ItemReply::Done(order) if order.facts.status == OrderStatus::Paid));
     let process = run(&shop, &world, &simulator).await;
     let states =

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use book::Actor;
 use mysql::{CloseResult, ShopDatabase};
 use order::OrderId;
+use store::Actor;
 use tests::{World, eventually};
 
 use crate::shop::{NOW, Shop, add_orders, close, id, load};
@@ -27,16 +27,16 @@ async fn readings(shop: &Shop) -> usize {
 async fn a_close_has_the_lines_of_the_next_due_orders_read() {
     let world = World::new().await;
     let (shop, _, ids) = mall(&world).await;
-    let (book, ids) = (shop.book(&world), ids.iter().map(OrderId::as_str).collect::<Vec<_>>());
+    let (store, ids) = (shop.store(&world), ids.iter().map(OrderId::as_str).collect::<Vec<_>>());
     // Order 105 has ended, so its close reads no lines.
-    let ended = load(&*book, &["105"]).await;
+    let ended = load(&*store, &["105"]).await;
     eventually("the lines are read", async || {
         // On a slow machine, a deadline may pass unnoticed, and the orders get another.
         let (due, soon) = (format!("{NOW} - interval 7200 second"), format!("{NOW} - interval 7197 second"));
         shop.execute(&format!("update oms_order set create_time = {soon} where id > 1000 and create_time < {due}"))
             .await;
-        load(&*book, &ids).await;
-        book.settle(&ended, &Actor::on_timeout("test"), None).await.unwrap();
+        load(&*store, &ids).await;
+        store.settle(&ended, &Actor::on_timeout("test"), None).await.unwrap();
         readings(&shop).await > 0
     })
     .await;

@@ -2,13 +2,13 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use book::{CloseRequest, ItemReply, OrderBook, RemoteOrderTable, Reply};
 use database::Purpose;
 use mysql::{CloseResult, LoadedShopOrder, ShopDatabase, ShopFile, ShopUrl};
 use order::OrderId;
-use remote::{RemoteBook, ShopTables};
+use remote::{RemoteStore, ShopTables};
 use sqlx::mysql::MySqlRow;
 use sqlx::{AssertSqlSafe, Column as _, MySqlConnection, Row as _};
+use store::{CloseRequest, ItemReply, OrderStore, RemoteOrderTable, Reply};
 use tests::{MySqlKind, MySqlServer, Process, World, eventually, read, shop_tables};
 
 /// Present time of the shops, which write that of Shanghai.
@@ -168,15 +168,15 @@ impl Shop {
         database(ShopFile::read(self.file().as_ref()).unwrap(), url)
     }
 
-    /// Returns the order book of a process over this shop, with the file that comes with Overdue.
-    pub(crate) fn book(&self, world: &World) -> Arc<dyn OrderBook> {
-        self.book_by(world, ShopFile::read(self.file().as_ref()).unwrap())
+    /// Returns the order store of a process over this shop, with the file that comes with Overdue.
+    pub(crate) fn store(&self, world: &World) -> Arc<dyn OrderStore> {
+        self.store_by(world, ShopFile::read(self.file().as_ref()).unwrap())
     }
 
-    pub(crate) fn book_by(&self, world: &World, file: ShopFile) -> Arc<dyn OrderBook> {
+    pub(crate) fn store_by(&self, world: &World, file: ShopFile) -> Arc<dyn OrderStore> {
         let client = world.client(4, Purpose::Settle);
         let tables = ShopTables::new(database(file, &self.url()), client.clone());
-        Arc::new(RemoteBook::new(Arc::new(tables), RemoteOrderTable::new(client)))
+        Arc::new(RemoteStore::new(Arc::new(tables), RemoteOrderTable::new(client)))
     }
 }
 
@@ -211,9 +211,9 @@ pub(crate) async fn add_orders(shop: &Shop, count: u32) {
 }
 
 /// Loads orders, and returns requests to close them.
-pub(crate) async fn load(book: &dyn OrderBook, ids: &[&str]) -> Vec<CloseRequest> {
+pub(crate) async fn load(store: &dyn OrderStore, ids: &[&str]) -> Vec<CloseRequest> {
     let ids: Vec<OrderId> = ids.iter().map(|text| id(text)).collect();
-    let mut reply = book.load(&ids, None).await.unwrap();
+    let mut reply = store.load(&ids, None).await.unwrap();
     let request = |id: OrderId| match reply.items.remove(&id) {
         Some(ItemReply::Done(order)) => {
             let (deadline, revision) = (order.facts.deadline, order.revision);

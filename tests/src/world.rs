@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use book::{Audit, OrderBook, PostgresBook, Refunds, Timers, Trades};
 use broker::{Broker, BrokerSettings, IdFields, Topology};
 use database::{Client, DatabaseUrl, PoolSettings, Purpose, SqlxPool};
 use order::{Deadline, Lane, Lanes, OrderId, Shards};
@@ -16,13 +15,14 @@ use shop::{Item, NewOrder, Order, OrderError};
 use sqlx::pool::PoolConnection;
 use sqlx::postgres::{PgConnectOptions, PgPoolOptions, Postgres};
 use sqlx::{AssertSqlSafe, Connection, PgConnection, PgPool, Transaction};
+use store::{Audit, OrderStore, PostgresStore, Refunds, Timers, Trades};
 use tokio::process::Command;
 use tokio::sync::OnceCell;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use url::Url;
 use worker::{
-    Gateways, Notifications, OutcomeKind, PipelineSettings, Refunder, SharedBook, SharedTimers, Worker, WorkerMetrics,
+    Gateways, Notifications, OutcomeKind, PipelineSettings, Refunder, SharedStore, SharedTimers, Worker, WorkerMetrics,
 };
 
 use crate::process::{NO_GATEWAYS, binary};
@@ -238,18 +238,18 @@ impl World {
     /// Starts a worker inside the test that asks these gateways.
     #[must_use]
     pub fn worker_asking(&self, gateways: Gateways, settings: PipelineSettings) -> Roles {
-        self.worker_settling(self.book(), gateways, settings)
+        self.worker_settling(self.store(), gateways, settings)
     }
 
-    /// Starts a worker inside the test that settles orders in this book.
+    /// Starts a worker inside the test that settles orders in this store.
     #[must_use]
-    pub fn worker_settling(&self, book: Arc<dyn OrderBook>, gateways: Gateways, settings: PipelineSettings) -> Roles {
+    pub fn worker_settling(&self, store: Arc<dyn OrderStore>, gateways: Gateways, settings: PipelineSettings) -> Roles {
         let client = self.client(4, Purpose::Settle);
-        let book = SharedBook::new(book);
-        let refunder = Refunder::new(Refunds::new(client.clone()), book.clone(), gateways.clone());
+        let store = SharedStore::new(store);
+        let refunder = Refunder::new(Refunds::new(client.clone()), store.clone(), gateways.clone());
         let shutdown = CancellationToken::new();
         let timers = SharedTimers::new(Timers::new(client), None, gateways.metrics(), shutdown.clone());
-        let worker = Worker::new(self.broker(), book, timers, self.lanes.clone(), gateways, settings);
+        let worker = Worker::new(self.broker(), store, timers, self.lanes.clone(), gateways, settings);
         let metrics = worker.metrics();
         let stop = shutdown.clone();
         let task = tokio::spawn(async move {
@@ -259,18 +259,18 @@ impl World {
         Roles { shutdown, task, worker: Some(metrics), relay: None }
     }
 
-    /// The order book, as the worker sees it.
+    /// The order store, as the worker sees it.
     #[must_use]
-    pub fn book(&self) -> Arc<dyn OrderBook> {
-        Arc::new(PostgresBook::new(self.client(8, Purpose::Settle)))
+    pub fn store(&self) -> Arc<dyn OrderStore> {
+        Arc::new(PostgresStore::new(self.client(8, Purpose::Settle)))
     }
 
     /// Takes notifications of these gateways.
     #[must_use]
     pub fn notifications(&self, gateways: &Gateways) -> Notifications {
         let client = self.client(8, Purpose::Settle);
-        let book = SharedBook::new(Arc::new(PostgresBook::new(client.clone())));
-        Notifications::new(gateways.clone(), book, Trades::new(client.clone()), Refunds::new(client))
+        let store = SharedStore::new(Arc::new(PostgresStore::new(client.clone())));
+        Notifications::new(gateways.clone(), store, Trades::new(client.clone()), Refunds::new(client))
     }
 
     /// The program, set up for this world.
@@ -497,7 +497,7 @@ impl World {
     /// What the audit says.
     pub async fn look_at_the_books(&self) -> Audit {
         let client = self.client(1, Purpose::Shop);
-        book::audit(&client, Duration::from_secs(3600)).await.expect("the audit runs")
+        store::audit(&client, Duration::from_secs(3600)).await.expect("the audit runs")
     }
 
     /// Fails unless the database has never seen a deadlock.

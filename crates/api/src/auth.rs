@@ -12,7 +12,7 @@ use crate::problem::{Problem, ProblemKind};
 use crate::service::OrderService;
 
 /// Delay of the response to a wrong token when wrong ones keep coming, so that nobody can guess quickly.
-const BRAKE: Duration = Duration::from_secs(1);
+const WRONG_TOKEN_DELAY: Duration = Duration::from_secs(1);
 
 /// Admits requests with the right token. Without a configured token, only programs on this machine are admitted, and no
 /// web pages in a browser on it.
@@ -30,7 +30,7 @@ pub(crate) async fn admit(State(service): State<Arc<OrderService>>, request: Req
     if presented.is_some() {
         match service.warnings.lets_through("token") {
             Some(more) => tracing::warn!(more, "a request came with a wrong token"),
-            None => tokio::time::sleep(BRAKE).await,
+            None => tokio::time::sleep(WRONG_TOKEN_DELAY).await,
         }
     }
     Problem::new(ProblemKind::Unauthorized, "the request needs a valid bearer token").into_response()

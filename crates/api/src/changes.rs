@@ -6,10 +6,10 @@ use std::time::Duration;
 use axum::body::Bytes;
 use axum::extract::State;
 use axum::response::Response;
-use book::Actor;
 use http::{HeaderMap, StatusCode};
 use order::{BadDeadline, Deadline, OrderId, TRANSACTION_ID_BYTES_MAX, is_transaction_id};
 use shop::PaymentDecision;
+use store::Actor;
 
 use crate::body::{Close, CreateOrder, DecidePayment, Extend, Pay};
 use crate::change::{ChangeFn, change, change_fn};
@@ -28,7 +28,7 @@ pub(crate) async fn create(
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<Response, Problem> {
-    service.check_is_here()?;
+    service.check_is_local()?;
     let wanted: CreateOrder = parse(&body)?;
     once(&service.pool, &headers, "POST /orders", &body, async |request| {
         let id = order_id(&wanted.id)?;
@@ -74,7 +74,7 @@ pub(crate) async fn pay(
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<Response, Problem> {
-    service.check_is_here()?;
+    service.check_is_local()?;
     let payment: Pay = parse_or_default(&body)?;
     if payment.transaction_id.as_deref().is_some_and(|id| !is_transaction_id(id)) {
         return Err(invalid(&format!(
@@ -103,7 +103,7 @@ pub(crate) async fn cancel(
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<Response, Problem> {
-    service.check_is_here()?;
+    service.check_is_local()?;
     let target = format!("POST /orders/{id}/cancel");
     let order = id.clone();
     let make = change_fn(move |connection| {
@@ -168,7 +168,7 @@ pub(crate) async fn return_payment(
 
 /// Returns the decision of a request, with the amount that is left of the payment if it is given.
 fn decision(service: &OrderService, body: &[u8]) -> Result<(PaymentDecision, Option<i64>), Problem> {
-    service.check_is_here()?;
+    service.check_is_local()?;
     let DecidePayment { payment, amount_minor, reason, operator_type, operator: name } = parse(body)?;
     let operator = operator(Some(operator_type), Some(name))?;
     Ok((PaymentDecision { payment, reason: text("reason", reason)?, operator }, amount_minor))
@@ -184,7 +184,7 @@ pub(crate) async fn extend(
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<Response, Problem> {
-    service.check_is_here()?;
+    service.check_is_local()?;
     let wanted: Extend = parse(&body)?;
     let target = format!("POST /orders/{id}/extend");
     let (order, wanted) = (id.clone(), Arc::new(wanted));
@@ -216,7 +216,7 @@ pub(crate) async fn close(
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<Response, Problem> {
-    service.check_is_here()?;
+    service.check_is_local()?;
     require_key(&headers)?;
     let wanted: Close = parse(&body)?;
     once(&service.pool, &headers, &format!("POST /orders/{id}/close"), &body, async |request| {

@@ -69,7 +69,7 @@ impl Readiness {
         let silent = |server: &str| format!("the {server} does not respond");
         let database = timeout(ANSWER_TIMEOUT, self.database.probe()).await;
         database.map_err(|_| silent("database"))?.map_err(|error| format!("database: {error}"))?;
-        let clocks = timeout(ANSWER_TIMEOUT, book::clock_difference(&self.database)).await;
+        let clocks = timeout(ANSWER_TIMEOUT, store::clock_difference(&self.database)).await;
         let clocks = clocks.map_err(|_| silent("database"))?.map_err(|error| format!("database: {error}"))?;
         if let Some(difference) = clocks {
             return Err(difference.to_string());

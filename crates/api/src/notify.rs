@@ -3,8 +3,8 @@ use std::sync::Arc;
 use axum::body::Bytes;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use book::PaymentOutcome;
 use http::{HeaderMap, StatusCode};
+use store::PaymentOutcome;
 use worker::{NotificationError, NotificationOutcome};
 
 use crate::input::PathWord;
@@ -63,7 +63,7 @@ fn problem(service: &OrderService, gateway: &str, error: &NotificationError) -> 
                 "the order of this payment does not exist yet; send the notification again",
             )
         }
-        NotificationError::Later(..) | NotificationError::Book(_) => {
+        NotificationError::Later(..) | NotificationError::Store(_) => {
             tracing::error!(gateway, %error, "a notification cannot be recorded");
             Problem::new(ProblemKind::NotTaken, "the notification cannot be recorded now; send it again")
         }

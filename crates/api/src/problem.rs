@@ -84,7 +84,7 @@ pub enum ProblemKind {
     /// An order with this ID exists already.
     OrderExists,
     /// Orders are created and changed in a service of the shop.
-    OrdersElsewhere,
+    OrdersRemote,
     /// The order has already been paid, cancelled or closed.
     OrderNotPending,
     /// The order is past its deadline and will be closed.
@@ -143,7 +143,7 @@ impl ProblemKind {
         Self::UnknownSku,
         Self::UnknownGateway,
         Self::OrderExists,
-        Self::OrdersElsewhere,
+        Self::OrdersRemote,
         Self::OrderNotPending,
         Self::OrderOverdue,
         Self::OrderLocked,
@@ -190,7 +190,7 @@ impl ProblemKind {
             Self::UnknownSku => (StatusCode::UNPROCESSABLE_ENTITY, "unknown-sku"),
             Self::UnknownGateway => (StatusCode::UNPROCESSABLE_ENTITY, "unknown-gateway"),
             Self::OrderExists => (StatusCode::CONFLICT, "order-exists"),
-            Self::OrdersElsewhere => (StatusCode::CONFLICT, "orders-elsewhere"),
+            Self::OrdersRemote => (StatusCode::CONFLICT, "orders-elsewhere"),
             Self::OrderNotPending => (StatusCode::CONFLICT, "order-not-pending"),
             Self::OrderOverdue => (StatusCode::CONFLICT, "order-overdue"),
             Self::OrderLocked => (StatusCode::SERVICE_UNAVAILABLE, "order-locked"),

@@ -1,9 +1,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use book::{Mode, WATCHING};
 use database::SqlxPool;
 use shop::OrderError;
+use store::{Mode, WATCHING};
 use trace::Throttle;
 use worker::{Gateways, Notifications, PassiveClose, SharedTimers};
 
@@ -62,10 +62,10 @@ impl OrderService {
     }
 
     /// Returns an error if the shop has the orders, or changes them itself because the deployment only watches.
-    pub(crate) fn check_is_here(&self) -> Result<(), Problem> {
+    pub(crate) fn check_is_local(&self) -> Result<(), Problem> {
         let Some(place) = &self.elsewhere else { return self.check_is_closing() };
         let detail = format!("orders are in {place}: create and change them there");
-        Err(Problem::new(ProblemKind::OrdersElsewhere, detail))
+        Err(Problem::new(ProblemKind::OrdersRemote, detail))
     }
 
     /// Converts the error for an order that was not found. If the shop has the orders, this one may exist

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use book::Count;
 use order::Money;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use store::Count;
 use time::OffsetDateTime;
 use time::format_description::FormatItem;
 use time::format_description::well_known::Rfc3339;

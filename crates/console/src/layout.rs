@@ -2,8 +2,8 @@
 
 use askama::Template;
 use axum::response::{Html, IntoResponse, Response};
-use book::{ActionRow, Mode, OperatorActions};
 use http::StatusCode;
+use store::{ActionRow, Mode, OperatorActions};
 use time::OffsetDateTime;
 
 use crate::console::Console;
@@ -39,7 +39,7 @@ pub(crate) struct Notice {
 pub(crate) struct Entry {
     pub(crate) href: String,
     pub(crate) text: &'static str,
-    pub(crate) is_here: bool,
+    pub(crate) is_current: bool,
 }
 
 /// `Outage` reports a server that does not answer.
@@ -131,8 +131,8 @@ impl Layout {
             ("/console/actions", t.actions),
         ];
         let path = self.request.path.trim_end_matches('/');
-        let is_here = |page: &str| path == page || (page != "/console" && path.starts_with(&format!("{page}/")));
-        pages.map(|(page, text)| Entry { href: self.request.link(page), text, is_here: is_here(page) }).into()
+        let is_current = |page: &str| path == page || (page != "/console" && path.starts_with(&format!("{page}/")));
+        pages.map(|(page, text)| Entry { href: self.request.link(page), text, is_current: is_current(page) }).into()
     }
 
     pub(crate) fn languages(&self) -> Vec<(Language, String, bool)> {

@@ -3,7 +3,7 @@
 use std::collections::{HashMap, VecDeque};
 use std::time::Duration;
 
-use book::{HEARTBEAT_EVERY, ProcessRow};
+use store::{HEARTBEAT_EVERY, ProcessRow};
 use time::OffsetDateTime;
 
 /// `PaidMeter` derives the orders paid per second from heartbeats. A heartbeat has the number of orders that became

@@ -9,9 +9,9 @@ use axum::extract::{Extension, OriginalUri, Path, Request, State};
 use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
-use book::{NewAction, OperatorActions};
 use http::header::{CACHE_CONTROL, SET_COOKIE, VARY, WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS};
 use http::{HeaderValue, Method, StatusCode};
+use store::{NewAction, OperatorActions};
 
 use crate::access::{AccessError, foreign_origin};
 use crate::actions::{Action, subject_of};

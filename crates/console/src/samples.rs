@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::HeaderMap;
-use book::{Count, Heartbeat, Lateness, MinuteTotals, Overview, ProcessRow, RegisteredGateway, Waiting};
 use broker::QueueState;
 use serde_json::json;
+use store::{Count, Heartbeat, Lateness, MinuteTotals, Overview, ProcessRow, RegisteredGateway, Waiting};
 use time::OffsetDateTime;
 
 use crate::access::Visitor;
@@ -60,7 +60,7 @@ pub(crate) fn books() -> Books {
         owner: None,
     };
     Books {
-        mode: book::Mode::Closing,
+        mode: store::Mode::Closing,
         overview: Overview {
             now: now(),
             overdue: waiting(0, 0),

@@ -4,12 +4,12 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use book::{
-    ActionRow, BookError, MinuteTotals, Mode, OperatorActions, Overview, ParkedGroup, ParkedTable, ProcessRow,
-    Processes, RegisteredGateway, ShopOutage, ShopSearch, StoppedEndpoint, StoppedEndpoints,
-};
 use broker::{Broker, Management, QueueState, Topology};
 use database::Client;
+use store::{
+    ActionRow, MinuteTotals, Mode, OperatorActions, Overview, ParkedGroup, ParkedTable, ProcessRow, Processes,
+    RegisteredGateway, ShopOutage, ShopSearch, StoppedEndpoint, StoppedEndpoints, StoreError,
+};
 use time::OffsetDateTime;
 use tokio::time::timeout;
 
@@ -228,7 +228,7 @@ async fn within_timeout<T, E: std::fmt::Display>(query: impl Future<Output = Res
 
 /// Loads the books. Of `minutes`, which were loaded before, the last two are loaded again: the last one may not have
 /// been over, and heartbeats for the one before it may have been outstanding.
-async fn load_books(client: &Client, mut minutes: Vec<MinuteTotals>) -> Result<Books, BookError> {
+async fn load_books(client: &Client, mut minutes: Vec<MinuteTotals>) -> Result<Books, StoreError> {
     let processes = Processes::new(client.clone());
     let since = minutes.last().map(|minute| minute.at - Duration::from_secs(60));
     minutes.retain(|minute| since.is_some_and(|since| minute.at < since));
@@ -237,11 +237,11 @@ async fn load_books(client: &Client, mut minutes: Vec<MinuteTotals>) -> Result<B
     minutes.drain(..first);
     Ok(Books {
         mode: Mode::of(client).await?,
-        overview: book::overview(client).await?,
+        overview: store::overview(client).await?,
         processes: processes.all().await?,
         minutes,
         groups: ParkedTable::new(client.clone()).groups_up_to(GROUP_MAX).await?,
-        gateways: book::registered_gateways(client).await?,
+        gateways: store::registered_gateways(client).await?,
         stopped: StoppedEndpoints::new(client.clone()).all().await?,
         under_way: OperatorActions::new(client.clone()).under_way(UNDER_WAY_MAX).await?,
         shop_outage: ShopSearch::new(client.clone()).outage().await?,

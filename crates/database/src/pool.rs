@@ -69,7 +69,7 @@ pub(crate) struct TokioPool(Bounded<TokioManager>);
 struct Bounded<M: Manager> {
     pool: managed::Pool<M>,
     address: String,
-    idle_ones_looked_for_at: Arc<Mutex<Instant>>,
+    last_idle_check: Arc<Mutex<Instant>>,
 }
 
 /// Default for the maximum duration of a statement, including its waits for locks.
@@ -215,18 +215,18 @@ impl<M: Manager<Error = DatabaseError>> Bounded<M> {
             .recycle_timeout(Some(connector.connect_timeout))
             .build()
             .map_err(|error| DatabaseError::BadUrl(error.to_string()))?;
-        Ok(Self { pool, address: url.address(), idle_ones_looked_for_at: Arc::new(Mutex::new(Instant::now())) })
+        Ok(Self { pool, address: url.address(), last_idle_check: Arc::new(Mutex::new(Instant::now())) })
     }
 
     async fn get(&self) -> Result<Object<M>, DatabaseError> {
-        self.close_idle_ones();
+        self.close_idle();
         // Boxing the future keeps the code for opening connections out of all callers, which saves seconds of compile
         // time.
         self.pool.get().boxed().await.map_err(|error| unreachable(&self.address, &error))
     }
 
-    fn close_idle_ones(&self) {
-        let mut looked_at = self.idle_ones_looked_for_at.lock().unwrap_or_else(PoisonError::into_inner);
+    fn close_idle(&self) {
+        let mut looked_at = self.last_idle_check.lock().unwrap_or_else(PoisonError::into_inner);
         if looked_at.elapsed() > IDLE_MAX {
             *looked_at = Instant::now();
             self.pool.retain(|_, metrics| metrics.last_used() < IDLE_MAX);
@@ -241,12 +241,8 @@ impl<M: Manager<Error = DatabaseError>> Bounded<M> {
 
 impl<M: Manager> Clone for Bounded<M> {
     fn clone(&self) -> Self {
-        let Self { pool, address, idle_ones_looked_for_at } = self;
-        Self {
-            pool: pool.clone(),
-            address: address.clone(),
-            idle_ones_looked_for_at: Arc::clone(idle_ones_looked_for_at),
-        }
+        let Self { pool, address, last_idle_check } = self;
+        Self { pool: pool.clone(), address: address.clone(), last_idle_check: Arc::clone(last_idle_check) }
     }
 }
 

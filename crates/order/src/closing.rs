@@ -8,7 +8,7 @@ use std::time::Duration;
 use time::OffsetDateTime;
 
 use crate::{
-    CloseOutcome, MoneyTold, ParkReason, PaymentFacts, Prepay, Receipt, RetryReason, Trade, TradeState,
+    CloseOutcome, ParkReason, PaymentFacts, Prepay, Receipt, ReportedPayment, RetryReason, Trade, TradeState,
     is_transaction_id,
 };
 
@@ -77,7 +77,7 @@ pub enum Verdict {
         /// Description of the problem.
         detail: String,
         /// Money that was received and cannot be credited to the order.
-        money: Option<Box<MoneyTold>>,
+        money: Option<Box<ReportedPayment>>,
     },
 }
 

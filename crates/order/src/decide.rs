@@ -29,7 +29,7 @@ impl OrderFacts {
 
 /// Result of querying a payment at its gateway.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Heard<'a> {
+pub struct GatewayReport<'a> {
     /// Payment as it was when the gateway was queried.
     pub payment: &'a PaymentFacts,
     /// Conclusion from the gateway's responses.
@@ -80,7 +80,7 @@ pub struct Retry {
 ///
 /// The message that named the order has no influence, so early, stale, duplicate and forged messages do no harm.
 #[must_use]
-pub fn decide<'a>(order: Option<&'a OrderFacts>, heard: &[Heard<'a>], now: OffsetDateTime) -> Decision<'a> {
+pub fn decide<'a>(order: Option<&'a OrderFacts>, heard: &[GatewayReport<'a>], now: OffsetDateTime) -> Decision<'a> {
     let Some(order) = order else { return Decision::Unknown };
     // Money that was received is never ignored, even if the order has ended meanwhile.
     if let Some((payment, receipt)) = heard.iter().find_map(paid) {
@@ -106,7 +106,7 @@ pub fn decide<'a>(order: Option<&'a OrderFacts>, heard: &[Heard<'a>], now: Offse
     })
 }
 
-fn paid<'a>(heard: &Heard<'a>) -> Option<(&'a PaymentFacts, &'a Receipt)> {
+fn paid<'a>(heard: &GatewayReport<'a>) -> Option<(&'a PaymentFacts, &'a Receipt)> {
     match heard.verdict {
         Verdict::Paid(receipt) => Some((heard.payment, receipt)),
         _ => None,
@@ -114,10 +114,10 @@ fn paid<'a>(heard: &Heard<'a>) -> Option<(&'a PaymentFacts, &'a Receipt)> {
 }
 
 /// Returns the action that keeps an unpaid order open, or `None` if all of its payments are closed for good.
-fn unsettled<'a>(heard: &[Heard<'a>], pending: bool) -> Option<Decision<'a>> {
+fn unsettled<'a>(heard: &[GatewayReport<'a>], pending: bool) -> Option<Decision<'a>> {
     let mut retry: Option<Retry> = None;
     let mut hold = None;
-    for Heard { verdict, .. } in heard {
+    for GatewayReport { verdict, .. } in heard {
         let next = match verdict {
             Verdict::Person { reason, detail, .. } if pending => {
                 return Some(Decision::Park { reason: *reason, detail: detail.clone() });
@@ -198,8 +198,8 @@ mod tests {
 
     /// Returns the decision just after the deadline, with one verdict per payment of the order.
     fn decided<'a>(order: &'a OrderFacts, verdicts: &'a [Verdict]) -> Decision<'a> {
-        let heard: Vec<Heard<'a>> =
-            order.payments.iter().zip(verdicts).map(|(payment, verdict)| Heard { payment, verdict }).collect();
+        let heard: Vec<GatewayReport<'a>> =
+            order.payments.iter().zip(verdicts).map(|(payment, verdict)| GatewayReport { payment, verdict }).collect();
         decide(Some(order), &heard, deadline().instant())
     }
 
@@ -288,7 +288,7 @@ mod tests {
     fn an_extension_that_came_while_the_gateway_was_asked_holds() {
         let before = deadline().instant() - Duration::from_secs(1);
         let pending = with_payment(OrderStatus::Pending, PaymentState::Open);
-        let heard = [Heard { payment: &pending.payments[0], verdict: &Verdict::Unpaid }];
+        let heard = [GatewayReport { payment: &pending.payments[0], verdict: &Verdict::Unpaid }];
         assert_eq!(decide(Some(&pending), &heard, before), Decision::Wait(deadline()));
     }
 

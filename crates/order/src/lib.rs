@@ -34,7 +34,7 @@ pub use clocks::{ClocksDiffer, agreeing_times, compare_clocks};
 pub use closing::{CloseRules, GatewayAnswer, Step, Verdict, next_step};
 pub use coalesce::{COALESCE_WINDOW, coalesce};
 pub use deadline::{BadDeadline, Deadline};
-pub use decide::{Decision, Heard, OrderFacts, Retry, decide};
+pub use decide::{Decision, GatewayReport, OrderFacts, Retry, decide};
 pub use event_kind::{EventKind, UnknownEvent};
 pub use id::{BadOrderId, OrderId};
 pub use lane::{BadLane, Lane};
@@ -43,7 +43,7 @@ pub use late_payments::{BadLatePayments, LatePayments};
 pub use operator::Operator;
 pub use park_reason::{ParkReason, UnknownReason};
 pub use payment::{
-    CloseOutcome, Money, MoneyTold, PaymentFacts, PaymentState, Prepay, Receipt, TRANSACTION_ID_BYTES_MAX, Trade,
+    CloseOutcome, Money, PaymentFacts, PaymentState, Prepay, Receipt, ReportedPayment, TRANSACTION_ID_BYTES_MAX, Trade,
     TradeState, is_currency, is_transaction_id,
 };
 pub use release_stock::RELEASE_STOCK;
@@ -55,3 +55,7 @@ pub use timeout_id::{BadTimeoutId, TimeoutId};
 pub use timeout_kind::{TimeoutKind, UnknownKind};
 pub use timer::{BadTimerDue, BadTimerState, TimerDecision, TimerFacts, TimerState, check_timer_due, decide_timer};
 pub use timer_id::{BadSubject, BadTimerId, TimerId, check_kind, check_subject};
+
+// Shops may have written these names, so they stay usable.
+#[doc(hidden)]
+pub use {decide::GatewayReport as Heard, payment::ReportedPayment as MoneyTold};

@@ -78,6 +78,12 @@ pub enum ParkReason {
 pub struct UnknownReason(pub String);
 
 impl ParkReason {
+    /// Second name of [`Self::codes_cleared_when_settled`], which shops may have written.
+    #[doc(hidden)]
+    pub fn codes_that_end_with_their_orders() -> impl Iterator<Item = &'static str> {
+        Self::codes_cleared_when_settled()
+    }
+
     /// All reasons.
     pub const ALL: [Self; 32] = [
         Self::TooLarge,
@@ -176,7 +182,7 @@ impl ParkReason {
 
     /// Returns the codes of the reasons that disappear when the orders or timers of the message are settled in another
     /// way.
-    pub fn codes_that_end_with_their_orders() -> impl Iterator<Item = &'static str> {
+    pub fn codes_cleared_when_settled() -> impl Iterator<Item = &'static str> {
         Self::ALL.into_iter().filter(|reason| reason.ends_with_its_orders()).map(Self::code)
     }
 

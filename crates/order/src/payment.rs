@@ -153,9 +153,9 @@ impl Trade {
     /// Returns the details of the payment, as far as the gateway has reported them. The amount is what is left of it
     /// after the refunds that the gateway has reported.
     #[must_use]
-    pub fn money(&self) -> MoneyTold {
+    pub fn money(&self) -> ReportedPayment {
         let left = |paid: &Money| Money { minor: paid.minor - self.refunded_minor, currency: paid.currency.clone() };
-        MoneyTold {
+        ReportedPayment {
             transaction_id: self.transaction_id.clone(),
             paid_at: self.paid_at,
             amount: self.amount.as_ref().map(left),
@@ -166,7 +166,7 @@ impl Trade {
 
 /// Money that a gateway has received and that cannot be credited to its order.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct MoneyTold {
+pub struct ReportedPayment {
     /// Gateway's own number of the payment, if reported.
     pub transaction_id: Option<String>,
     /// Time of the payment, if reported.
@@ -177,7 +177,7 @@ pub struct MoneyTold {
     pub said: Vec<u8>,
 }
 
-impl MoneyTold {
+impl ReportedPayment {
     /// Returns true if the gateway has refunded all of it.
     #[must_use]
     pub fn is_returned(&self) -> bool {

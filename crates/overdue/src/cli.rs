@@ -2,7 +2,7 @@ use clap::builder::styling::{AnsiColor, Styles};
 use clap::{CommandFactory, Parser, Subcommand};
 
 use crate::commands::{
-    audit, book, console_password, gateway, healthcheck, late_payments, manual, migrate, openapi, order, parked, prune,
+    audit, console_password, gateway, healthcheck, late_payments, manual, migrate, openapi, order, parked, prune,
     publish, refunds, shop, stock, timer, topology, vectors, watch, webhook,
 };
 use crate::failure::{EXIT_CODES, Failure};
@@ -65,12 +65,10 @@ pub(crate) enum Command {
     /// List, change or verify the payment gateways that all processes share
     #[command(subcommand)]
     Gateway(gateway::Args),
-    /// Create and test the shop file, which describes how to close orders in the shop's own MySQL or MariaDB
-    #[command(subcommand)]
+    /// Create and test a shop file for MySQL or MariaDB, verify the shop's order service, or reset the registered
+    /// location of orders
+    #[command(subcommand, visible_alias = "book")]
     Shop(Box<shop::Args>),
-    /// Verify the shop's service that stores orders, or reset the registered location of orders
-    #[command(subcommand)]
-    Book(Box<book::Args>),
     /// Report the faults of this deployment, each with advice; exit 1 if there are any
     Doctor(Box<doctor::Args>),
     /// Check that orders, payments, stock and messages match; exit 1 if a rule is broken
@@ -126,7 +124,6 @@ impl Command {
             Self::Prune(args) => prune::run(&args).await,
             Self::Gateway(args) => gateway::run(args).await,
             Self::Shop(args) => shop::run(*args).await,
-            Self::Book(args) => book::run(*args).await,
             Self::Doctor(args) => doctor::run(&args).await,
             Self::Audit(args) => audit::run(&args).await,
             Self::Watch(args) => watch::run(&args).await,

@@ -1,7 +1,7 @@
 //! Protection of other people's orders: a copy of a database, as for tests, must not call the services of the original.
 
-use book::ServiceKind;
 use database::Client;
+use store::ServiceKind;
 
 use crate::failure::Failure;
 
@@ -12,7 +12,7 @@ pub(crate) async fn register_services(
     kind: ServiceKind,
     services: &[(&str, &str)],
 ) -> Result<(), Failure> {
-    let foreign = book::register_services(client, kind, services).await?;
+    let foreign = store::register_services(client, kind, services).await?;
     let Some((_, owner)) = foreign.first() else { return Ok(()) };
     let names: Vec<&str> = foreign.iter().map(|(name, _)| name.as_str()).collect();
     let what = match kind {

@@ -2,10 +2,10 @@ use std::fmt;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use book::{BookError, WATCHING};
 use broker::{BrokerError, ManagementError, PublishError};
 use database::{DatabaseError, SchemaError, means_busy};
 use shop::{OrderError, SqlError};
+use store::{StoreError, WATCHING};
 
 use crate::output::{print_error, run_within};
 
@@ -214,19 +214,19 @@ impl From<DatabaseError> for Failure {
 impl From<worker::BulkError> for Failure {
     fn from(error: worker::BulkError) -> Self {
         match error {
-            worker::BulkError::Book(error) => error.into(),
+            worker::BulkError::Store(error) => error.into(),
             worker::BulkError::Broker(error) => error.into(),
             stopped @ worker::BulkError::Stopped => Self::new(Kind::Unfinished, stopped),
         }
     }
 }
 
-impl From<BookError> for Failure {
-    fn from(error: BookError) -> Self {
-        if matches!(&error, BookError::Misconfigured(text) if text == WATCHING) {
+impl From<StoreError> for Failure {
+    fn from(error: StoreError) -> Self {
+        if matches!(&error, StoreError::Misconfigured(text) if text == WATCHING) {
             return Self::negative(WATCHING.to_owned());
         }
-        let is_outage = matches!(error, BookError::Unavailable(_) | BookError::Busy(_) | BookError::Slow(_));
+        let is_outage = matches!(error, StoreError::Unavailable(_) | StoreError::Busy(_) | StoreError::Slow(_));
         Self::new(Kind::Unreachable, error).with_outage(is_outage)
     }
 }

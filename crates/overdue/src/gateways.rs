@@ -5,11 +5,11 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use book::Mode;
 use database::Client;
 use payment::{Alipay, PaymentGateway, SignedHttp, SignedHttpSettings, VerificationKey, WeChatPay};
 use secrecy::ExposeSecret;
 use signed::Environment;
+use store::Mode;
 use worker::Gateways;
 
 use crate::failure::Failure;
@@ -81,13 +81,13 @@ pub(crate) async fn agree(
     takes_any_order: bool,
 ) -> Result<(), Failure> {
     let default = settings.default.map(GatewayName::as_str);
-    let conflicts = book::register_gateways(client, &gateways.entries(), default).await?;
+    let conflicts = store::register_gateways(client, &gateways.entries(), default).await?;
     if !conflicts.is_empty() {
         let sentences: Vec<String> = conflicts.iter().map(ToString::to_string).collect();
         return Err(Failure::settings(sentences.join("; ")));
     }
-    let registered = book::registered_gateways(client).await?;
-    gateways.assign(&registered, &book::table_places(client).await?);
+    let registered = store::registered_gateways(client).await?;
+    gateways.assign(&registered, &store::table_places(client).await?);
     let unknown = registered.iter().find(|known| known.is_default && !gateways.names().contains(&known.name));
     match unknown {
         Some(known) if takes_any_order => Err(Failure::settings(format!(

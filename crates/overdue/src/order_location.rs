@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use book::{OrderBook, PostgresBook, RemoteOrderTable, ServiceKind};
 use database::{Client, Purpose};
 use mysql::ShopDatabase;
 use order::LatePayments;
-use remote::{RemoteBook, Shop, ShopService, ShopServiceSettings, ShopTables};
+use remote::{RemoteStore, Shop, ShopService, ShopServiceSettings, ShopTables};
 use signed::Environment;
+use store::{OrderStore, PostgresStore, RemoteOrderTable, ServiceKind};
 use watch::OrderReader;
 
 use crate::copied_database::register_services;
@@ -39,11 +39,11 @@ impl OrderLocation {
         Ok(service.map_or(Self::Database, Self::ShopService))
     }
 
-    /// Returns the order book, which uses these connections.
-    pub(crate) fn book(&self, client: &Client) -> Arc<dyn OrderBook> {
+    /// Returns the order store, which uses these connections.
+    pub(crate) fn store(&self, client: &Client) -> Arc<dyn OrderStore> {
         match self.remote(client) {
-            None => Arc::new(PostgresBook::new(client.clone())),
-            Some(shop) => Arc::new(RemoteBook::new(shop, RemoteOrderTable::new(client.clone()))),
+            None => Arc::new(PostgresStore::new(client.clone())),
+            Some(shop) => Arc::new(RemoteStore::new(shop, RemoteOrderTable::new(client.clone()))),
         }
     }
 
@@ -74,12 +74,12 @@ impl OrderLocation {
     /// Fails if other processes of the deployment use another location. The first process that settles orders registers
     /// its own.
     pub(crate) async fn agree(&self, client: &Client, settles: bool) -> Result<(), Failure> {
-        if settles && let Err(error) = book::set_function_search_paths(client).await {
+        if settles && let Err(error) = store::set_function_search_paths(client).await {
             tracing::warn!(%error, "functions in the database cannot find their tables: run `overdue migrate`");
         }
         let conflict = match settles {
-            true => book::register_order_location(client, self.registered()).await?,
-            false => book::order_location_conflict(client, self.registered()).await?,
+            true => store::register_order_location(client, self.registered()).await?,
+            false => store::order_location_conflict(client, self.registered()).await?,
         };
         if let Some(conflict) = conflict {
             return Err(Failure::settings(conflict.to_string()));
@@ -94,7 +94,7 @@ impl OrderLocation {
                     _ => tracing::info!(service = address, "orders are in {place}"),
                 }
             }
-            None if settles => match book::held_orders_flaw(client).await {
+            None if settles => match store::held_orders_flaw(client).await {
                 Ok(Some(held)) => tracing::warn!(advice = held.advice, "{}: {}", held.object, held.problem),
                 Ok(None) => {}
                 Err(error) => tracing::warn!(%error, "cannot check whether old orders are held back"),
@@ -105,11 +105,11 @@ impl OrderLocation {
     }
 
     /// Returns the location as processes register it in the database.
-    pub(crate) fn registered(&self) -> book::OrderLocation {
+    pub(crate) fn registered(&self) -> store::OrderLocation {
         match self {
-            Self::Database => book::OrderLocation::Database,
-            Self::ShopService(_) => book::OrderLocation::ShopService,
-            Self::ShopTables(database, _) => book::OrderLocation::ShopTables(database.table()),
+            Self::Database => store::OrderLocation::Database,
+            Self::ShopService(_) => store::OrderLocation::ShopService,
+            Self::ShopTables(database, _) => store::OrderLocation::ShopTables(database.table()),
         }
     }
 
@@ -141,9 +141,9 @@ fn shop_service(
 }
 
 /// Fails if late payments cannot be treated like this where the orders are.
-pub(crate) fn check_late_payments(location: &book::OrderLocation, treatment: LatePayments) -> Result<(), Failure> {
+pub(crate) fn check_late_payments(location: &store::OrderLocation, treatment: LatePayments) -> Result<(), Failure> {
     match (location, treatment) {
-        (book::OrderLocation::ShopTables(_), LatePayments::Accept) => Err(Failure::settings(
+        (store::OrderLocation::ShopTables(_), LatePayments::Accept) => Err(Failure::settings(
             "late payments cannot be accepted for orders in MySQL, because only the shop itself can undo a \
              close: unset OVERDUE_LATE_PAYMENTS, and see docs/mysql.md#payments"
                 .to_owned(),
@@ -153,7 +153,7 @@ pub(crate) fn check_late_payments(location: &book::OrderLocation, treatment: Lat
 }
 
 /// Returns true if processes have registered that the shop has the orders.
-pub(crate) async fn are_elsewhere(database: &DatabaseSettings) -> Result<bool, Failure> {
+pub(crate) async fn are_remote(database: &DatabaseSettings) -> Result<bool, Failure> {
     let client = servers::client(database, 1, Purpose::Shop)?;
-    Ok(book::order_location_conflict(&client, book::OrderLocation::Database).await?.is_some())
+    Ok(store::order_location_conflict(&client, store::OrderLocation::Database).await?.is_some())
 }

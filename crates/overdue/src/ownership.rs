@@ -1,9 +1,9 @@
 //! Protection against two deployments in one virtual host, which would consume each other's messages: a mark there
 //! names the database that owns it.
 
-use book::{Processes, TablePlace};
 use broker::{Broker, DatabaseIdentity, Topology, VhostOwner};
 use database::Client;
+use store::{Processes, TablePlace};
 
 use crate::failure::{Failure, Kind};
 
@@ -22,7 +22,7 @@ pub(crate) enum Ownership {
 
 /// Reads the mark.
 pub(crate) async fn ownership(client: &Client, broker: &Broker) -> Result<Ownership, Failure> {
-    let places = book::table_places(client).await?;
+    let places = store::table_places(client).await?;
     let Some(ours) = places.first() else {
         return Ok(Ownership::Unknown("PostgreSQL does not report its system identifier".to_owned()));
     };
@@ -90,7 +90,7 @@ fn judge(places: &[TablePlace], owners: &[VhostOwner]) -> Ownership {
 /// Marks the virtual host as owned by this database. Returns `None` if PostgreSQL does not report its system
 /// identifier.
 pub(crate) async fn claim(client: &Client, broker: &Broker) -> Result<Option<()>, Failure> {
-    match book::table_places(client).await?.first() {
+    match store::table_places(client).await?.first() {
         Some(ours) => Ok(Some(broker::claim_vhost(broker, &place(ours)).await?)),
         None => Ok(None),
     }

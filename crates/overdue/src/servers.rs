@@ -68,7 +68,7 @@ pub(crate) fn client(settings: &DatabaseSettings, connections_max: usize, purpos
 
 /// Fails if a column of orders, items or stock has a type that statements cannot use. The tables may be the shop's own.
 pub(crate) async fn check_columns(client: &Client) -> Result<(), Failure> {
-    let unfit = book::unfit_columns(client).await?;
+    let unfit = store::unfit_columns(client).await?;
     if unfit.is_empty() {
         return Ok(());
     }

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use book::{Flaw, Mode};
 use database::Purpose;
 use futures_util::FutureExt as _;
+use store::{Flaw, Mode};
 use watch::{Report, ReportRequest};
 
 use crate::doctor::{self, Scope};
@@ -19,9 +19,9 @@ pub(crate) const ORDERS_LISTED: u32 = 10;
 /// count among its obstacles. `within` limits the comparison to the time up to now.
 pub(crate) async fn make(scope: &Scope, within: Option<Duration>, orders_max: u32) -> Result<Option<Report>, Failure> {
     let client = servers::client(&scope.database, 1, Purpose::Shop)?;
-    let Some(period) = book::watch_period(&client).await? else { return Ok(None) };
+    let Some(period) = store::watch_period(&client).await? else { return Ok(None) };
     let orders = OrderLocation::of(&scope.shop)?;
-    if let Some(conflict) = book::order_location_conflict(&client, orders.registered()).await? {
+    if let Some(conflict) = store::order_location_conflict(&client, orders.registered()).await? {
         return Err(Failure::settings(conflict.to_string()));
     }
     let reader = orders.reader(&client);

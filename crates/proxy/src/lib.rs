@@ -32,13 +32,13 @@ impl HttpClient {
     /// Returns the client for this URL.
     #[must_use]
     pub fn to(&self, url: &Url) -> &Client {
-        if is_here(url) { &self.here } else { &self.elsewhere }
+        if is_local(url) { &self.here } else { &self.elsewhere }
     }
 
     /// Returns a suffix for error messages about calls to this URL: it names the proxy, or is empty if none is used.
     #[must_use]
     pub fn way_to(&self, url: &Url) -> String {
-        let proxy = url.as_str().parse().ok().filter(|_| !is_here(url)).and_then(|uri| self.proxies.intercept(&uri));
+        let proxy = url.as_str().parse().ok().filter(|_| !is_local(url)).and_then(|uri| self.proxies.intercept(&uri));
         proxy.map_or_else(String::new, |proxy| {
             let host = proxy.uri().authority().map_or_else(|| proxy.uri().to_string(), ToString::to_string);
             format!(" (through the proxy {host}, from the environment; NO_PROXY makes exceptions)")
@@ -58,12 +58,12 @@ pub fn blocking_client_to(url: &Url, timeout: std::time::Duration) -> Result<req
         "http" => client.tls_certs_only([]),
         _ => client.tls_certs_merge(authorities::for_http()),
     };
-    if is_here(url) { client.no_proxy().build() } else { client.build() }
+    if is_local(url) { client.no_proxy().build() } else { client.build() }
 }
 
 /// Returns true if a URL leads to this machine: by a name or address that always does, or by one of its own addresses.
 #[must_use]
-pub fn is_here(url: &Url) -> bool {
+pub fn is_local(url: &Url) -> bool {
     let can_be_bound = |address: IpAddr| UdpSocket::bind((address, 0)).is_ok();
     // 192.0.2.1 is reserved for documentation, so no machine has it. If it can be bound, every address can
     // (`ip_nonlocal_bind`), and the check says nothing.
@@ -96,7 +96,7 @@ mod tests {
             ("http://192.0.2.7/", false),
             ("https://localhost.shop.example/", false),
         ] {
-            assert_eq!(is_here(&url.parse().unwrap()), here, "{url}");
+            assert_eq!(is_local(&url.parse().unwrap()), here, "{url}");
         }
     }
 }

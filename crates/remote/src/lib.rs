@@ -1,12 +1,12 @@
-//! Order books for orders that are not in Overdue's database, but in a shop: in a service that Overdue calls, or in a
-//! database of the shop. Begin with [`RemoteBook`], which keeps Overdue's table and the shop in agreement; `Shop` is the
+//! Order stores for orders that are not in Overdue's database, but in a shop: in a service that Overdue calls, or in a
+//! database of the shop. Begin with [`RemoteStore`], which keeps Overdue's table and the shop in agreement; `Shop` is the
 //! interface to the shop. `service` implements it by the contract `orders/1`, which `docs/order-service.openapi.json`
 //! describes, and `tables` by the SQL of a shop file. `search` finds orders in tables, and `upcoming_orders` those of
 //! a service that need a reminder.
 
 mod missed_orders;
 mod reconcile;
-mod remote_book;
+mod remote_store;
 mod search;
 mod service;
 mod shop;
@@ -15,7 +15,7 @@ mod terms;
 mod unclear_orders;
 mod upcoming_orders;
 
-pub use remote_book::RemoteBook;
+pub use remote_store::RemoteStore;
 pub use search::OrderSearch;
 pub use service::{CallFault, Feature, ShopService, ShopServiceSettings, verify};
 pub use shop::{LoadResult, NoVerdict, Outcome, ReportedOrder, Settled, Shop, Verdicts};

@@ -1,8 +1,8 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use book::{BookError, OrderBook as _, PageCursor, PageRequest, RemoteOrderTable};
 use order::OrderId;
+use store::{OrderStore as _, PageCursor, PageRequest, RemoteOrderTable, StoreError};
 
 /// Scan for orders that are past their deadline according to Overdue's table, without a report since: their messages
 /// may be lost or parked, and the shop does not report orders that it has ended itself.
@@ -23,12 +23,12 @@ const PAUSE: Duration = Duration::from_mins(10);
 
 impl MissedOrders {
     /// Returns the next part of the orders, or nothing during the pause after the last part.
-    pub(crate) async fn next(&self, table: &RemoteOrderTable, orders_max: usize) -> Result<Vec<OrderId>, BookError> {
+    pub(crate) async fn next(&self, table: &RemoteOrderTable, orders_max: usize) -> Result<Vec<OrderId>, StoreError> {
         let Position { after, not_before } = self.position().clone();
         if not_before.is_some_and(|not_before| Instant::now() < not_before) {
             return Ok(Vec::new());
         }
-        let page = table.book().overdue(&PageRequest { grace: GRACE, after, orders_max }).await?;
+        let page = table.store().overdue(&PageRequest { grace: GRACE, after, orders_max }).await?;
         let (ids, after) = page.map_or_else(Default::default, |page| (page.ids, page.next));
         let not_before = after.is_none().then(|| Instant::now() + PAUSE);
         *self.position() = Position { after, not_before };

@@ -2,8 +2,8 @@
 
 use std::collections::HashMap;
 
-use book::{Actor, BegunClose, BegunCloses, BookError, CloseRequest, ItemReply, LoadedOrder, RemoteOrderTable};
 use order::{OrderId, OrderStatus};
+use store::{Actor, BegunClose, BegunCloses, CloseRequest, ItemReply, LoadedOrder, RemoteOrderTable, StoreError};
 
 use crate::shop::{LoadResult, Outcome, ReportedOrder, Shop};
 use crate::terms::{UNANSWERED, closing, reply_to_close, reply_to_load};
@@ -23,7 +23,7 @@ impl Reconciler<'_> {
         &self,
         reported: &HashMap<OrderId, ReportedOrder>,
         kept: &HashMap<OrderId, LoadedOrder>,
-    ) -> Result<HashMap<OrderId, ItemReply<LoadedOrder>>, BookError> {
+    ) -> Result<HashMap<OrderId, ItemReply<LoadedOrder>>, StoreError> {
         let (mut closed, mut ended, mut ended_here, mut pending) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
         for (id, facts) in reported {
             let Some(here) = kept.get(id).map(|kept| kept.facts.status) else { continue };
@@ -54,7 +54,7 @@ impl Reconciler<'_> {
         &self,
         ids: &[OrderId],
         kept: &HashMap<OrderId, LoadedOrder>,
-    ) -> Result<HashMap<OrderId, ItemReply<LoadedOrder>>, BookError> {
+    ) -> Result<HashMap<OrderId, ItemReply<LoadedOrder>>, StoreError> {
         let (_, mut again) = self.shop.load(ids).await?;
         let (mut others, mut pending, mut left) = (Vec::new(), Vec::new(), HashMap::new());
         for id in ids {
@@ -94,7 +94,7 @@ impl Reconciler<'_> {
     async fn closed_before(
         &self,
         pending: &[CloseRequest],
-    ) -> Result<HashMap<OrderId, ItemReply<LoadedOrder>>, BookError> {
+    ) -> Result<HashMap<OrderId, ItemReply<LoadedOrder>>, StoreError> {
         let mut left = HashMap::new();
         if self.begun.is_some() {
             return Ok(left);
@@ -126,7 +126,7 @@ impl Reconciler<'_> {
         &self,
         ids: &[OrderId],
         reported: &HashMap<OrderId, ReportedOrder>,
-    ) -> Result<HashMap<OrderId, ItemReply<LoadedOrder>>, BookError> {
+    ) -> Result<HashMap<OrderId, ItemReply<LoadedOrder>>, StoreError> {
         let mut left = HashMap::new();
         if ids.is_empty() {
             return Ok(left);
@@ -176,7 +176,11 @@ impl Reconciler<'_> {
 }
 
 /// Notes that these closes are recorded. Their trades are read once more later if the shop can begin payments meanwhile.
-pub(crate) async fn settle_begun(shop: &dyn Shop, begun: &BegunCloses, recorded: &[&OrderId]) -> Result<(), BookError> {
+pub(crate) async fn settle_begun(
+    shop: &dyn Shop,
+    begun: &BegunCloses,
+    recorded: &[&OrderId],
+) -> Result<(), StoreError> {
     match shop.can_begin_payments_late() {
         true => begun.finish(recorded).await,
         false => begun.forget(recorded).await,

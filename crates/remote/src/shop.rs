@@ -5,10 +5,11 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use book::{
-    Actor, BookError, CloseRequest, OverduePage, PageRequest, Payment, PendingOrder, RemotePayment, Revision, TradeNote,
-};
 use order::{Deadline, Money, OrderId, OrderStatus};
+use store::{
+    Actor, CloseRequest, OverduePage, PageRequest, Payment, PendingOrder, RemotePayment, Revision, StoreError,
+    TradeNote,
+};
 use time::OffsetDateTime;
 
 /// Shop that has the orders: a signed HTTP service, or a database of the shop.
@@ -17,32 +18,32 @@ pub trait Shop: Send + Sync + 'static {
     /// Loads orders. Also returns the shop's time.
     ///
     /// # Errors
-    /// [`BookError`] if no order was loaded, or if fewer should be loaded at a time.
-    async fn load(&self, ids: &[OrderId]) -> Result<(OffsetDateTime, Verdicts<LoadResult>), BookError>;
+    /// [`StoreError`] if no order was loaded, or if fewer should be loaded at a time.
+    async fn load(&self, ids: &[OrderId]) -> Result<(OffsetDateTime, Verdicts<LoadResult>), StoreError>;
 
     /// Closes orders that have not changed since they were loaded.
     ///
     /// # Errors
-    /// [`BookError`] if no order was closed, or if the result is unknown.
-    async fn close(&self, closings: &[CloseRequest], by: &Actor) -> Result<Settled, BookError>;
+    /// [`StoreError`] if no order was closed, or if the result is unknown.
+    async fn close(&self, closings: &[CloseRequest], by: &Actor) -> Result<Settled, StoreError>;
 
     /// Reports payments to the shop, and returns how each has found its order.
     ///
     /// # Errors
-    /// [`BookError`] if the result is unknown.
-    async fn pay(&self, payments: &[Payment], by: &Actor) -> Result<Settled, BookError>;
+    /// [`StoreError`] if the result is unknown.
+    async fn pay(&self, payments: &[Payment], by: &Actor) -> Result<Settled, StoreError>;
 
     /// As [`Shop::pay`], but the orders in `revivable` also become paid if Overdue has closed them and their stock is
     /// available. A shop that cannot revive orders finds such payments late.
     ///
     /// # Errors
-    /// [`BookError`] if the result is unknown.
+    /// [`StoreError`] if the result is unknown.
     async fn pay_or_revive(
         &self,
         payments: &[Payment],
         revivable: &HashSet<OrderId>,
         by: &Actor,
-    ) -> Result<Settled, BookError> {
+    ) -> Result<Settled, StoreError> {
         let _ = revivable;
         self.pay(payments, by).await
     }
@@ -75,14 +76,14 @@ pub trait Shop: Send + Sync + 'static {
     /// Checks that the shop can be used. Returns its time.
     ///
     /// # Errors
-    /// [`BookError`] describes the problem.
-    async fn ready(&self) -> Result<OffsetDateTime, BookError>;
+    /// [`StoreError`] describes the problem.
+    async fn ready(&self) -> Result<OffsetDateTime, StoreError>;
 
     /// Returns a page of orders that are pending past their deadline, or `None` if the shop cannot list them.
     ///
     /// # Errors
-    /// [`BookError`] if the orders cannot be queried.
-    async fn overdue(&self, page: &PageRequest) -> Result<Option<OverduePage>, BookError> {
+    /// [`StoreError`] if the orders cannot be queried.
+    async fn overdue(&self, page: &PageRequest) -> Result<Option<OverduePage>, StoreError> {
         let _ = page;
         Ok(None)
     }
@@ -90,8 +91,8 @@ pub trait Shop: Send + Sync + 'static {
     /// Returns all pending orders, or `None` if the shop cannot list them.
     ///
     /// # Errors
-    /// [`BookError`] if the orders cannot be queried.
-    async fn pending(&self) -> Result<Option<Vec<PendingOrder>>, BookError>;
+    /// [`StoreError`] if the orders cannot be queried.
+    async fn pending(&self) -> Result<Option<Vec<PendingOrder>>, StoreError>;
 }
 
 /// Result per requested order. Orders that the shop leaves out are missing.
@@ -106,7 +107,7 @@ pub struct Settled {
     pub verdicts: Verdicts<Outcome>,
     /// Failure of a part of the orders, for which fewer should be settled at a time. The caller records the other results
     /// before it returns this error.
-    pub whole: Result<(), BookError>,
+    pub whole: Result<(), StoreError>,
 }
 
 /// Reason why there is no result for an order.

@@ -1,9 +1,9 @@
-//! Conversions between the types of this crate and those of the order book.
+//! Conversions between the types of this crate and those of the order store.
 
 use std::time::Duration;
 
-use book::{CloseRequest, ItemReply, RemoteOrder};
 use order::OrderId;
+use store::{CloseRequest, ItemReply, RemoteOrder};
 
 use crate::shop::{LoadResult, NoVerdict, Outcome, ReportedOrder};
 

@@ -1,8 +1,8 @@
 use std::collections::HashSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use book::CloseRequest;
 use order::OrderId;
+use store::CloseRequest;
 
 /// Orders whose last attempt to settle has an unknown result. They are loaded before they are settled again.
 #[derive(Default)]

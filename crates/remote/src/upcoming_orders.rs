@@ -1,19 +1,19 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use book::{BookError, RemoteOrderTable, ShopSearch, load_apart};
 use database::Client;
 use order::{OrderId, OrderStatus};
+use store::{RemoteOrderTable, ShopSearch, StoreError, load_apart};
 use time::OffsetDateTime;
 use trace::Throttle;
 
-use crate::{RemoteBook, ShopService};
+use crate::{RemoteStore, ShopService};
 
 /// `UpcomingOrders` records the orders of a shop's service before their reminders are due. Without it, Overdue first
 /// sees an order at its deadline.
 pub struct UpcomingOrders {
     service: Arc<ShopService>,
-    book: RemoteBook,
+    store: RemoteStore,
     record: ShopSearch,
     /// Time from the first reminder to the deadline.
     remind_before: Duration,
@@ -33,8 +33,8 @@ impl UpcomingOrders {
     /// Returns a search that starts with [`UpcomingOrders::run`].
     #[must_use]
     pub fn new(service: Arc<ShopService>, client: &Client, remind_before: Duration) -> Self {
-        let book = RemoteBook::new(service.clone(), RemoteOrderTable::new(client.clone()));
-        Self { service, book, record: ShopSearch::new(client.clone()), remind_before }
+        let store = RemoteStore::new(service.clone(), RemoteOrderTable::new(client.clone()));
+        Self { service, store, record: ShopSearch::new(client.clone()), remind_before }
     }
 
     /// Lists the orders again and again while `is_leader` returns true.
@@ -57,9 +57,9 @@ impl UpcomingOrders {
     }
 
     /// Loads the orders that are new or have another deadline, which records them. Returns how long the list took.
-    async fn record_due_within(&self, time: Duration) -> Result<Duration, BookError> {
+    async fn record_due_within(&self, time: Duration) -> Result<Duration, StoreError> {
         let begun = Instant::now();
-        let without_pages = || BookError::Misconfigured("the shop's service lacks the feature `overdue`".to_owned());
+        let without_pages = || StoreError::Misconfigured("the shop's service lacks the feature `overdue`".to_owned());
         let mut listed = self.service.due_within(time).await?.ok_or_else(without_pages)?;
         let (took, now) = (begun.elapsed(), OffsetDateTime::now_utc());
         listed.retain(|order| !order.deadline.is_past(now));
@@ -68,7 +68,7 @@ impl UpcomingOrders {
             let changed =
                 part.iter().filter(|order| known.get(&order.id) != Some(&(OrderStatus::Pending, order.deadline)));
             let changed: Vec<OrderId> = changed.map(|order| order.id.clone()).collect();
-            load_apart(&self.book, &changed).await?;
+            load_apart(&self.store, &changed).await?;
         }
         Ok(took)
     }

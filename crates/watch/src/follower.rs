@@ -2,15 +2,15 @@ use std::collections::HashMap;
 use std::convert::Infallible;
 use std::time::{Duration, Instant};
 
-use book::{
-    BookError, Mode, Obstacle, ObstacleKind, OrderBook as _, PendingOrder, PostgresBook, WatchLog, WatchPeriod,
+use order::{Deadline, OrderId};
+use store::{
+    Mode, Obstacle, ObstacleKind, OrderStore as _, PendingOrder, PostgresStore, StoreError, WatchLog, WatchPeriod,
     watch_period,
 };
-use order::{Deadline, OrderId};
 use time::OffsetDateTime;
 use trace::Throttle;
 
-use crate::{OrderReader, WatchingBook};
+use crate::{OrderReader, WatchingStore};
 
 /// Work of the sweep's leader for the watch. After each switch it gives the pending orders timeouts, so that they are
 /// on time with or without a message of the shop. During a watch it lists the pending orders, and reads overdue ones
@@ -60,7 +60,7 @@ impl Follower {
     }
 
     /// Gives timeouts to the orders that were pending at the switch to closing, unless another leader has done so.
-    async fn arm(&self, period: &WatchPeriod) -> Result<(), BookError> {
+    async fn arm(&self, period: &WatchPeriod) -> Result<(), StoreError> {
         if watch_period(self.reader.client()).await?.is_some_and(|period| !period.is_armed) {
             match self.reader.pending().await? {
                 Some(pending) => self.log.arm(&pending, period.first_deadline()).await?,
@@ -85,9 +85,9 @@ impl Follower {
     }
 
     /// Records the pending orders that differ from the last list, and whether this database user could close them.
-    async fn list(&self, period: &WatchPeriod, known: &mut HashMap<OrderId, Deadline>) -> Result<(), BookError> {
+    async fn list(&self, period: &WatchPeriod, known: &mut HashMap<OrderId, Deadline>) -> Result<(), StoreError> {
         let client = self.reader.client();
-        let problem = PostgresBook::new(client.clone()).closing_problem().await?;
+        let problem = PostgresStore::new(client.clone()).closing_problem().await?;
         self.log.record_closing_problem(problem.as_deref()).await?;
         if self.has_search {
             return Ok(());
@@ -105,11 +105,11 @@ impl Follower {
     }
 
     async fn read_again_and_again(&self) -> Infallible {
-        let book = WatchingBook::new(self.reader.clone());
+        let store = WatchingStore::new(self.reader.clone());
         loop {
             self.lead().await;
             let begun = Instant::now();
-            match self.read(&book).await {
+            match self.read(&store).await {
                 // Customers need the shop, too.
                 Ok(READ_MAX) => tokio::time::sleep(begun.elapsed()).await,
                 Ok(_) => tokio::time::sleep(LOOK_EVERY).await,
@@ -119,18 +119,18 @@ impl Follower {
     }
 
     /// Reads the orders whose turn has come, which records their state. Returns their number.
-    async fn read(&self, book: &WatchingBook) -> Result<usize, BookError> {
+    async fn read(&self, store: &WatchingStore) -> Result<usize, StoreError> {
         let ids = self.log.claim_readings(READ_MAX).await?;
         let mut parts: Vec<&[OrderId]> = ids.chunks(READ_MAX).collect();
         while let Some(part) = parts.pop() {
-            match (book.load(part, None).await, part) {
+            match (store.load(part, None).await, part) {
                 (Ok(_), _) => {}
-                (Err(BookError::Refused(detail)), [id]) => {
+                (Err(StoreError::Refused(detail)), [id]) => {
                     self.log
                         .record_obstacles(&[Obstacle { id: id.clone(), kind: ObstacleKind::Order, detail }])
                         .await?;
                 }
-                (Err(BookError::Refused(_) | BookError::Slow(_)), [_, _, ..]) => {
+                (Err(StoreError::Refused(_) | StoreError::Slow(_)), [_, _, ..]) => {
                     parts.extend(<[_; 2]>::from(part.split_at(part.len() / 2)));
                 }
                 (Err(error), _) => return Err(error),
@@ -147,7 +147,7 @@ impl Follower {
     }
 
     /// Reports a failure, and waits before the next attempt.
-    async fn wait_after(&self, error: &BookError) {
+    async fn wait_after(&self, error: &StoreError) {
         if let Some(more) = self.warnings.lets_through(&error.to_string()) {
             tracing::warn!(%error, more, "pending orders cannot be listed or read");
         }

@@ -1,13 +1,13 @@
 //! The watch: all roles run, but Overdue only records what it would do with orders, and compares that with what the
-//! shop does. Begin with [`WatchingBook`], which takes the place of the order book and reaches the orders only through
+//! shop does. Begin with [`WatchingStore`], which takes the place of the order store and reaches the orders only through
 //! an [`OrderReader`]. [`Follower`] finds orders and notes how the shop ends them, and `report` makes the [`Report`].
 
 mod follower;
 mod reader;
 mod report;
-mod watching_book;
+mod watching_store;
 
 pub use follower::Follower;
 pub use reader::OrderReader;
 pub use report::{PendingOrders, Report, ReportRequest, SampledChange, StockSample, report};
-pub use watching_book::WatchingBook;
+pub use watching_store::WatchingStore;

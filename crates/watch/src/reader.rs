@@ -1,13 +1,13 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use book::{
-    BookError, BookResult, ItemReply, LoadedOrder, OrderBook as _, PendingOrder, PostgresBook, Reply, ServerTime,
-    ShopSearch, WatchLog,
-};
 use database::Client;
 use order::{OrderFacts, OrderId, OrderStatus, PaymentFacts, PaymentState, Prepay};
 use remote::{LoadResult, ReportedOrder, Shop, reply_to_load};
+use store::{
+    ItemReply, LoadedOrder, OrderStore as _, PendingOrder, PostgresStore, Reply, ServerTime, ShopSearch, StoreError,
+    StoreResult, WatchLog,
+};
 use time::OffsetDateTime;
 
 /// Access to the orders that can only read them.
@@ -20,7 +20,7 @@ pub struct OrderReader {
 #[derive(Clone)]
 enum Place {
     /// Overdue's tables, or views.
-    Postgres(PostgresBook),
+    Postgres(PostgresStore),
     /// Service or database of the shop.
     Shop(Arc<dyn Shop>),
 }
@@ -36,7 +36,7 @@ impl OrderReader {
     /// Returns a reader of this shop's orders, or, without one, of those in the database of `client`.
     #[must_use]
     pub fn new(client: &Client, shop: Option<Arc<dyn Shop>>) -> Self {
-        let place = shop.map_or_else(|| Place::Postgres(PostgresBook::new(client.clone())), Place::Shop);
+        let place = shop.map_or_else(|| Place::Postgres(PostgresStore::new(client.clone())), Place::Shop);
         Self { client: client.clone(), place }
     }
 
@@ -55,10 +55,10 @@ impl OrderReader {
         !matches!(&self.place, Place::Shop(shop) if !shop.records_payments())
     }
 
-    /// Reads orders as an order book loads them, but writes no row about them.
-    pub(crate) async fn read(&self, ids: &[OrderId], gateway: Option<&str>) -> BookResult<LoadedOrder> {
+    /// Reads orders as an order store loads them, but writes no row about them.
+    pub(crate) async fn read(&self, ids: &[OrderId], gateway: Option<&str>) -> StoreResult<LoadedOrder> {
         let shop = match &self.place {
-            Place::Postgres(book) => return book.load(ids, gateway).await,
+            Place::Postgres(store) => return store.load(ids, gateway).await,
             Place::Shop(shop) => shop,
         };
         let (now, mut results) = shop.load(ids).await?;
@@ -77,13 +77,13 @@ impl OrderReader {
     /// Returns an ID that was read before in the spelling of the shop.
     pub(crate) fn stored_id(&self, id: &OrderId) -> OrderId {
         match &self.place {
-            Place::Postgres(book) => book.stored_id(id),
+            Place::Postgres(store) => store.stored_id(id),
             Place::Shop(_) => id.clone(),
         }
     }
 
     /// Returns all pending orders, or `None` if the shop cannot list them.
-    pub(crate) async fn pending(&self) -> Result<Option<Vec<PendingOrder>>, BookError> {
+    pub(crate) async fn pending(&self) -> Result<Option<Vec<PendingOrder>>, StoreError> {
         if let Place::Shop(shop) = &self.place {
             return shop.pending().await;
         }
@@ -98,8 +98,8 @@ impl OrderReader {
         }
     }
 
-    /// As [`book::OrderBook::is_paid_after_close`], for refunds that began before the watch.
-    pub(crate) async fn is_paid_after_close(&self, id: &OrderId) -> Result<bool, BookError> {
+    /// As [`store::OrderStore::is_paid_after_close`], for refunds that began before the watch.
+    pub(crate) async fn is_paid_after_close(&self, id: &OrderId) -> Result<bool, StoreError> {
         if !matches!(&self.place, Place::Shop(shop) if !shop.remembers_closes()) {
             return Ok(false);
         }
@@ -108,9 +108,9 @@ impl OrderReader {
     }
 
     /// Checks that orders can be read, and returns the time of their place.
-    pub(crate) async fn ready(&self) -> Result<ServerTime, BookError> {
+    pub(crate) async fn ready(&self) -> Result<ServerTime, StoreError> {
         match &self.place {
-            Place::Postgres(book) => book.ready_to_load().await,
+            Place::Postgres(store) => store.ready_to_load().await,
             Place::Shop(shop) => shop.ready().await.map(ServerTime::from),
         }
     }

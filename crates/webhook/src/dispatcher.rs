@@ -1,10 +1,10 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use book::{StepLog, StoppedEndpoints};
 use broker::{Broker, Publisher, WebhookMessage, WebhookQueue};
 use order::Lanes;
 use retry::Policy;
+use store::{StepLog, StoppedEndpoints};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;

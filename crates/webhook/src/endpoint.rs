@@ -120,13 +120,13 @@ fn check_url(url: &Url, allows_private: bool) -> Result<(), BadEndpoint> {
         Some(Host::Ipv4(address)) => Some(IpAddr::V4(address)),
         Some(Host::Ipv6(address)) => Some(IpAddr::V6(address)),
     };
-    let is_here = address.is_some_and(|address| address.is_loopback()) || url.host_str() == Some("localhost");
+    let is_local = address.is_some_and(|address| address.is_loopback()) || url.host_str() == Some("localhost");
     match url.scheme() {
         "https" => {}
-        "http" if is_here && !allows_private => {
+        "http" if is_local && !allows_private => {
             return Err(BadEndpoint::BadUrl(format!("it points to this machine, {PRIVATE}")));
         }
-        "http" if is_here => {}
+        "http" if is_local => {}
         "http" => return bad("http only for this machine (127.0.0.1, localhost); https for all others"),
         _ => return bad("the URL begins with neither https:// nor http://"),
     }

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use book::{CircuitState, CircuitTarget};
+use store::{CircuitState, CircuitTarget};
 use time::OffsetDateTime;
 use tokio::sync::Notify;
 

@@ -2,9 +2,9 @@
 
 use std::time::{Duration, Instant};
 
-use book::OrderStep;
 use broker::{OutgoingMessage, WebhookMessage, WebhookQueue};
 use order::{Attempts, ParkReason, RetryReason};
+use store::OrderStep;
 use time::OffsetDateTime;
 
 use crate::client::{Attempt, Failure};

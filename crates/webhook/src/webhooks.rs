@@ -2,9 +2,9 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use book::{StepLog, StoppedEndpoints};
 use broker::{Broker, Publisher};
 use order::Lanes;
+use store::{StepLog, StoppedEndpoints};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;

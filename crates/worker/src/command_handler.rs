@@ -1,15 +1,15 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
-use book::{ItemReply, TimerCommand};
 use broker::{Broker, Command, CommandAction, CommandMessage, CommandQueue, OutgoingMessage, Publisher};
 use order::{ParkReason, RetryReason};
 use retry::{Delays, Policy};
+use store::{ItemReply, TimerCommand};
 use time::OffsetDateTime;
 use tokio_util::sync::CancellationToken;
 
 use crate::call::retry_until::{Interrupted, RetryUntil};
-use crate::settle::shared_timers::{COMMANDS_PROBLEM, SharedTimers};
+use crate::resolve::shared_timers::{COMMANDS_PROBLEM, SharedTimers};
 
 /// Executes the commands about timers that services send through RabbitMQ. A message is acknowledged after its effect
 /// is committed.

@@ -1,4 +1,4 @@
-//! Order book and payment gateway in memory, and sample data, for unit tests.
+//! Order store and payment gateway in memory, and sample data, for unit tests.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -6,10 +6,6 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use book::{
-    Actor, BookError, BookResult, CloseRequest, ClosedOrder, ItemReply, LoadedOrder, OrderBook, OverduePage,
-    PageCursor, PageRequest, Payment, PaymentOutcome, Reply, Revision, ServerTime, TradeNote, UnmatchedPayment,
-};
 use broker::{DeliveryTag, TimeoutMessage, wire};
 use http::HeaderMap;
 use order::{
@@ -18,6 +14,10 @@ use order::{
 };
 use payment::{GatewayFault, Notification, PaymentGateway, Refund, RefundRequest};
 use prometheus_client::metrics::counter::Counter;
+use store::{
+    Actor, CloseRequest, ClosedOrder, ItemReply, LoadedOrder, OrderStore, OverduePage, PageCursor, PageRequest,
+    Payment, PaymentOutcome, Reply, Revision, ServerTime, StoreError, StoreResult, TradeNote, UnmatchedPayment,
+};
 use time::OffsetDateTime;
 use tokio_util::sync::CancellationToken;
 use trace::TraceParent;
@@ -26,9 +26,9 @@ use crate::call::retry_until::RetryUntil;
 use crate::gateway::gateway_queries::GATEWAY_TIME_MAX;
 use crate::gateway::gateway_settings::GatewaySettings;
 use crate::gateway::gateways::Gateways;
-use crate::settle::handler::Context;
+use crate::resolve::handler::Context;
 
-/// Returns the time of the fake order book.
+/// Returns the time of the fake order store.
 pub(crate) fn now() -> OffsetDateTime {
     "2026-11-22T08:30:00Z".parse::<Deadline>().unwrap().instant()
 }
@@ -97,9 +97,9 @@ pub(crate) fn gateways(gateway: FakeGateway) -> Gateways {
     Gateways::new(HashMap::from([("wechat".to_owned(), gateway)]), GatewaySettings::default())
 }
 
-/// Order book in memory. Like every order book, it changes an order only if deadline and revision are unchanged.
+/// Order store in memory. Like every order store, it changes an order only if deadline and revision are unchanged.
 #[derive(Default)]
-pub(crate) struct FakeBook {
+pub(crate) struct FakeStore {
     state: Mutex<FakeState>,
 }
 
@@ -122,10 +122,10 @@ pub(crate) struct FakeState {
     pub(crate) away: Vec<OrderId>,
     /// Orders whose payments belong to other orders.
     pub(crate) shared: Vec<OrderId>,
-    /// Error that [`OrderBook::ready`] returns.
-    pub(crate) unready: Option<BookError>,
+    /// Error that [`OrderStore::ready`] returns.
+    pub(crate) unready: Option<StoreError>,
     /// Errors of the next changes.
-    pub(crate) errors: VecDeque<BookError>,
+    pub(crate) errors: VecDeque<StoreError>,
     /// True if due orders can be closed without being loaded.
     pub(crate) can_close_due: bool,
     /// Orders that were loaded, in their order.
@@ -138,17 +138,17 @@ pub(crate) struct FakeState {
     pub(crate) aside: Vec<UnmatchedPayment>,
     /// Orders that have ended with an open payment.
     pub(crate) unfinished: Vec<OrderId>,
-    /// True if the order book cannot list overdue orders.
+    /// True if the order store cannot list overdue orders.
     pub(crate) no_pages: bool,
     /// True if listing overdue orders fails as if the database were unavailable.
     pub(crate) pages_away: bool,
 }
 
-impl FakeBook {
+impl FakeStore {
     pub(crate) fn with(orders: &[(&str, OrderFacts)]) -> Arc<Self> {
-        let book = Self::default();
-        book.state().orders = orders.iter().map(|(name, facts)| (id(name), facts.clone())).collect();
-        Arc::new(book)
+        let store = Self::default();
+        store.state().orders = orders.iter().map(|(name, facts)| (id(name), facts.clone())).collect();
+        Arc::new(store)
     }
 
     pub(crate) fn state(&self) -> MutexGuard<'_, FakeState> {
@@ -190,26 +190,26 @@ impl FakeState {
         }
     }
 
-    fn begin_change<'a>(&mut self, ids: impl ExactSizeIterator<Item = &'a OrderId>) -> Result<(), BookError> {
+    fn begin_change<'a>(&mut self, ids: impl ExactSizeIterator<Item = &'a OrderId>) -> Result<(), StoreError> {
         self.changes.push(ids.len());
         if let Some(error) = self.errors.pop_front() {
             return Err(error);
         }
         if self.slow_above.is_some_and(|orders_max| ids.len() > orders_max) {
-            return Err(BookError::Slow("statement timeout".to_owned()));
+            return Err(StoreError::Slow("statement timeout".to_owned()));
         }
         for id in ids {
             if self.slow.contains(id) {
-                return Err(BookError::Slow("statement timeout".to_owned()));
+                return Err(StoreError::Slow("statement timeout".to_owned()));
             }
             if self.away.contains(id) {
-                return Err(BookError::Unavailable("no answer".to_owned()));
+                return Err(StoreError::Unavailable("no answer".to_owned()));
             }
             if self.busy.contains(id) {
-                return Err(BookError::Busy("deadlock detected".to_owned()));
+                return Err(StoreError::Busy("deadlock detected".to_owned()));
             }
             if self.poison.contains(id) {
-                return Err(BookError::Refused("a rule is broken".to_owned()));
+                return Err(StoreError::Refused("a rule is broken".to_owned()));
             }
         }
         Ok(())
@@ -221,8 +221,8 @@ fn reply<T>(items: HashMap<OrderId, ItemReply<T>>) -> Reply<T> {
 }
 
 #[async_trait]
-impl OrderBook for FakeBook {
-    async fn load(&self, ids: &[OrderId], _gateway: Option<&str>) -> BookResult<LoadedOrder> {
+impl OrderStore for FakeStore {
+    async fn load(&self, ids: &[OrderId], _gateway: Option<&str>) -> StoreResult<LoadedOrder> {
         let mut state = self.state();
         state.loaded.extend(ids.iter().cloned());
         let mut items = HashMap::new();
@@ -242,7 +242,7 @@ impl OrderBook for FakeBook {
         Ok(reply(items))
     }
 
-    async fn settle(&self, closings: &[CloseRequest], _: &Actor, _: Option<&TraceParent>) -> BookResult<ClosedOrder> {
+    async fn settle(&self, closings: &[CloseRequest], _: &Actor, _: Option<&TraceParent>) -> StoreResult<ClosedOrder> {
         let mut state = self.state();
         state.begin_change(closings.iter().map(|closing| &closing.id))?;
         let mut items = HashMap::new();
@@ -268,7 +268,7 @@ impl OrderBook for FakeBook {
         self.state().can_close_due
     }
 
-    async fn close_due(&self, ids: &[OrderId], by: &Actor, trace: Option<&TraceParent>) -> BookResult<ClosedOrder> {
+    async fn close_due(&self, ids: &[OrderId], by: &Actor, trace: Option<&TraceParent>) -> StoreResult<ClosedOrder> {
         let closings: Vec<CloseRequest> = {
             let state = self.state();
             let closing = |id: &OrderId| {
@@ -283,7 +283,7 @@ impl OrderBook for FakeBook {
         self.settle(&closings, by, trace).await
     }
 
-    async fn pay(&self, payments: &[Payment], _: &Actor, _: Option<&TraceParent>) -> BookResult<PaymentOutcome> {
+    async fn pay(&self, payments: &[Payment], _: &Actor, _: Option<&TraceParent>) -> StoreResult<PaymentOutcome> {
         let mut state = self.state();
         state.begin_change(payments.iter().map(|payment| &payment.id))?;
         let mut items = HashMap::new();
@@ -306,35 +306,35 @@ impl OrderBook for FakeBook {
         Ok(reply(items))
     }
 
-    async fn record_trade_notes(&self, notes: &[TradeNote]) -> Result<(), BookError> {
+    async fn record_trade_notes(&self, notes: &[TradeNote]) -> Result<(), StoreError> {
         self.state().notes.extend(notes.iter().cloned());
         Ok(())
     }
 
-    async fn record_unmatched_payments(&self, money: &[UnmatchedPayment]) -> Result<(), BookError> {
+    async fn record_unmatched_payments(&self, money: &[UnmatchedPayment]) -> Result<(), StoreError> {
         let mut state = self.state();
         state.begin_change(money.iter().filter_map(|money| money.id.as_ref()).collect::<Vec<_>>().into_iter())?;
         state.aside.extend(money.iter().cloned());
         Ok(())
     }
 
-    async fn ended_with_open_payments(&self, orders_max: usize) -> Result<Vec<OrderId>, BookError> {
+    async fn ended_with_open_payments(&self, orders_max: usize) -> Result<Vec<OrderId>, StoreError> {
         let unfinished = &mut self.state().unfinished;
         let count = orders_max.min(unfinished.len());
         Ok(unfinished.drain(..count).collect())
     }
 
-    async fn ready(&self) -> Result<ServerTime, BookError> {
+    async fn ready(&self) -> Result<ServerTime, StoreError> {
         self.state().unready.clone().map_or_else(|| Ok(ServerTime::from(now())), Err)
     }
 
-    async fn overdue(&self, page: &PageRequest) -> Result<Option<OverduePage>, BookError> {
+    async fn overdue(&self, page: &PageRequest) -> Result<Option<OverduePage>, StoreError> {
         let state = self.state();
         if state.no_pages {
             return Ok(None);
         }
         if state.pages_away {
-            return Err(BookError::Unavailable("no page".to_owned()));
+            return Err(StoreError::Unavailable("no page".to_owned()));
         }
         let mut pending: Vec<(OffsetDateTime, OrderId)> = (state.orders.iter())
             .filter(|(_, facts)| facts.status == OrderStatus::Pending)

@@ -1,5 +1,5 @@
 //! Closes unpaid orders and fires timers when their deadline has passed. Timeout messages from the broker name the
-//! orders; the order book and the payment gateways decide what happens to each. Everything can arrive twice or fail
+//! orders; the order store and the payment gateways decide what happens to each. Everything can arrive twice or fail
 //! half-way, so a message is acknowledged only after its effect is committed.
 //!
 //! Begin with [`Worker`] in `receive/worker.rs` and follow a message through the folders below.
@@ -7,10 +7,10 @@
 // Consumes the due queues, holds orders until they are due, publishes follow-up messages and acknowledges.
 mod receive;
 
-// Decides what happens to due orders and timers, and writes it to the order book.
-mod settle;
+// Decides what happens to due orders and timers, and writes it to the order store.
+mod resolve;
 
-// Retries failed calls to the order book, and isolates orders that make a batch fail.
+// Retries failed calls to the order store, and isolates orders that make a batch fail.
 mod call;
 
 // Queries payment gateways before an order with an open payment is closed.
@@ -50,9 +50,9 @@ pub use parked::recorder::ParkedRecorder;
 pub use receive::pipeline_settings::PipelineSettings;
 pub use receive::worker::Worker;
 pub use reminders::send_reminders;
-pub use settle::passive_close::PassiveClose;
-pub use settle::shared_book::SharedBook;
-pub use settle::shared_timers::SharedTimers;
-pub use settle::unknown_orders::UnknownOrders;
+pub use resolve::passive_close::PassiveClose;
+pub use resolve::shared_store::SharedStore;
+pub use resolve::shared_timers::SharedTimers;
+pub use resolve::unknown_orders::UnknownOrders;
 pub use sweep::Sweep;
 pub use sweep::sweep_settings::SweepSettings;

@@ -6,11 +6,11 @@ mod timer_lateness;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
-use book::Lateness;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::{Registry, Unit};
+use store::Lateness;
 
 use self::close_lateness::CloseLateness;
 use self::outcome_counts::OutcomeCounts;

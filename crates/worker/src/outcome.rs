@@ -1,9 +1,9 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use book::{ItemReply, Obstacle, ObstacleKind, ServerTime};
 use order::{Attempts, Deadline, OrderId, ParkReason, RetryReason, TimeoutId};
 use retry::Policy;
+use store::{ItemReply, Obstacle, ObstacleKind, ServerTime};
 use time::OffsetDateTime;
 
 /// Outcomes of all orders, or timers, of a batch.
@@ -12,7 +12,7 @@ pub(crate) struct BatchOutcome<I = OrderId> {
     pub(crate) outcomes: HashMap<I, Outcome>,
     /// Later queries to gateways. An order can need one whatever its outcome is.
     pub(crate) rechecks: Vec<Recheck>,
-    /// Time of the order book.
+    /// Time of the order store.
     pub(crate) time: ServerTime,
     /// True if the time was read with the last reply. It may otherwise be late by the duration of a close.
     pub(crate) is_time_exact: bool,

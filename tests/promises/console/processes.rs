@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use book::{CircuitState, CircuitTarget, Heartbeat, Lateness, OrderStep, Processes, StepLog};
 use database::Purpose;
 use sqlx::AssertSqlSafe;
+use store::{CircuitState, CircuitTarget, Heartbeat, Lateness, OrderStep, Processes, StepLog};
 use tests::{Process, World, eventually};
 use time::OffsetDateTime;
 use tokio_util::sync::CancellationToken;

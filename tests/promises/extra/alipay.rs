@@ -1,8 +1,8 @@
 //! Alipay: its signatures, checked with code that is not the client's (`openssl`), and orders that are paid there.
 
-use book::PaymentOutcome;
 use gateway_sim::Call::{Close, Query, Refund};
 use gateway_sim::{Mishap, Signer, State};
+use store::PaymentOutcome;
 use tests::{World, eventually, gateways, impatient, keys, simulator};
 use worker::{NotificationOutcome, PipelineSettings};
 

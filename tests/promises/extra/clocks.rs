@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use book::{OrderLocation, register_order_location};
 use database::Purpose;
+use store::{OrderLocation, register_order_location};
 use tests::{World, script};
 
 const RUN: [&str; 5] = ["run", "--sweep-every", "200ms", "--sweep-grace", "0s"];

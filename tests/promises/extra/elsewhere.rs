@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use book::{Actor, BookError, ItemReply, OrderBook, PageRequest};
 use futures_util::{StreamExt, stream};
 use lapin::BasicProperties;
 use serde_json::json;
+use store::{Actor, ItemReply, OrderStore, PageRequest, StoreError};
 use tests::{Fault, ShopService, World, eventually};
 use worker::Gateways;
 
-use crate::elsewhere::{Scene, book, id, load, sweeping};
+use crate::elsewhere::{Scene, id, load, store, sweeping};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_the_service_does_not_say_closes_nothing_and_is_asked_again() {
@@ -148,10 +148,11 @@ async fn the_sweep_sees_all_orders_of_a_service_with_short_pages() {
     let (world, shop) = (World::new().await, ShopService::default());
     (0..25).for_each(|number| shop.order(&format!("lost-{number}"), -5));
     shop.page_max(10);
-    let book = book(&world, &shop);
+    let store = store(&world, &shop);
     let (mut seen, mut after) = (0, None);
     loop {
-        let page = book.overdue(&PageRequest { grace: Duration::ZERO, after, orders_max: 512 }).await.unwrap().unwrap();
+        let page =
+            store.overdue(&PageRequest { grace: Duration::ZERO, after, orders_max: 512 }).await.unwrap().unwrap();
         seen += page.ids.len();
         after = page.next;
         if after.is_none() {
@@ -167,15 +168,15 @@ async fn the_sweep_sees_all_orders_of_a_service_with_short_pages() {
 async fn a_service_that_wants_a_rest_from_the_sweep_closes_orders_all_the_same() {
     let (world, shop) = (World::new().await, ShopService::default());
     shop.order("a", -5);
-    let book = book(&world, &shop);
+    let store = store(&world, &shop);
     shop.fails("/orders/overdue", Fault::Busy, 1);
     let page = PageRequest { grace: Duration::ZERO, after: None, orders_max: 512 };
     for _ in 0..2 {
-        assert!(matches!(book.overdue(&page).await, Err(BookError::Unavailable(_))));
+        assert!(matches!(store.overdue(&page).await, Err(StoreError::Unavailable(_))));
     }
     assert_eq!(shop.calls("/orders/overdue"), 1, "it is left alone");
-    let closings = load(&*book, &["a"]).await;
-    let settled = book.settle(&closings, &Actor::on_timeout("worker"), None).await.unwrap();
+    let closings = load(&*store, &["a"]).await;
+    let settled = store.settle(&closings, &Actor::on_timeout("worker"), None).await.unwrap();
     assert!(matches!(settled.items[&id("a")], ItemReply::Done(_)), "{settled:?}");
     world.close().await;
 }
@@ -187,7 +188,7 @@ async fn an_order_of_which_nobody_tells_any_more_is_looked_at_again() {
     for id in ["ended", "closed"] {
         shop.order(id, -300);
     }
-    load(&*book(&world, &shop), &["ended", "closed"]).await;
+    load(&*store(&world, &shop), &["ended", "closed"]).await;
     shop.change("ended", |order| order.status = "cancelled".to_owned());
     shop.without_sweep();
     let sweep = sweeping(&world, &shop, &Gateways::none());

@@ -20,7 +20,7 @@ async fn a_notification_finds_an_order_of_the_shop_that_was_never_loaded() {
     let notifications = notifications(&scene, &simulator);
     let (headers, body) = simulator.notification("order-1001");
     let outcome = notifications.take("wechat", &headers, &body).await.unwrap();
-    assert_eq!(outcome, NotificationOutcome::Credited(id("order-1001"), book::PaymentOutcome::Paid));
+    assert_eq!(outcome, NotificationOutcome::Credited(id("order-1001"), store::PaymentOutcome::Paid));
     assert_eq!(
         (scene.shop.status("order-1001").as_str(), scene.announced("order.paid", "order-1001").await),
         ("paid", 1)

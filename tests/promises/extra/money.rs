@@ -3,13 +3,13 @@
 
 use std::time::Duration;
 
-use book::{GatewayEntry, PaymentOutcome};
 use database::Purpose;
 use gateway_sim::Call::{Query, Refund};
 use gateway_sim::{Mishap, State};
 use order::OrderId;
 use serde_json::{Value, json};
 use shop::{NewOrder, Order};
+use store::{GatewayEntry, PaymentOutcome};
 use tests::{World, eventually, gateways, impatient, impatient_command, simulator};
 use worker::{GatewaySettings, NotificationOutcome, PipelineSettings};
 
@@ -110,7 +110,7 @@ async fn the_doctor_names_refunds_that_wait_for_long_and_settings_that_differ() 
         trade_numbers: None,
         currencies: None,
     };
-    book::register_gateways(&client, &[entry], None).await.unwrap();
+    store::register_gateways(&client, &[entry], None).await.unwrap();
     let simulator = simulator().await;
     let mut doctor = world.command(&["doctor"]);
     let found = doctor.envs(tests::wechat_environment(&simulator)).output().await.unwrap();
@@ -214,7 +214,7 @@ async fn no_process_closes_unasked_what_the_others_ask_about() {
     world.becomes(&ids[0], "paid").await;
     world.becomes(&ids[1], "closed").await;
     assert_eq!(state(&simulator, ids[1].as_str()), State::Closed);
-    // A cancelled order of which the book knows no payment is asked about, too.
+    // A cancelled order of which the store knows no payment is asked about, too.
     let cancelled = world.new_order(&[("tea", 1)], Duration::from_secs(3600));
     let id = OrderId::new("trade-cancelled").unwrap();
     let cancelled = world.create(&NewOrder { id, ..cancelled }).await.unwrap();

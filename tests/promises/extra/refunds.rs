@@ -4,10 +4,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use book::{Actor, ItemReply, PaymentOutcome};
 use futures_util::future::join_all;
 use gateway_sim::Call::{Query, Refund};
 use gateway_sim::{Mishap, State};
+use store::{Actor, ItemReply, PaymentOutcome};
 use tests::{eventually, gateways, impatient};
 use tokio::task::JoinHandle;
 use worker::{GatewaySettings, NotificationError, NotificationOutcome, PipelineSettings};
@@ -92,10 +92,10 @@ async fn whoever_comes_first_between_close_and_notification_decides() {
 /// `false`: one of them has given up.
 async fn is_decided_by_the_first(notification_first: bool) -> bool {
     let (world, simulator, gateways) = scene().await;
-    let (book, notifications, by) = (world.book(), world.notifications(&gateways), Actor::on_timeout("test"));
+    let (store, notifications, by) = (world.store(), world.notifications(&gateways), Actor::on_timeout("test"));
     // Their connections stand then, and their statements are prepared: the second comes soon enough.
     let before = world.order_at_gateway(&simulator, &[]).await;
-    drop(book.settle(&[closing(&before)], &by, None).await);
+    drop(store.settle(&[closing(&before)], &by, None).await);
     simulator.ledger().pay_closed(before.id.as_str());
     deliver(&notifications, simulator.notification(before.id.as_str())).await;
     let order = world.order_at_gateway(&simulator, &[]).await;
@@ -109,8 +109,8 @@ async fn is_decided_by_the_first(notification_first: bool) -> bool {
             let notifications = notifications.clone();
             notifying = Some(tokio::spawn(async move { notifications.take("wechat", &headers, &body).await }));
         } else {
-            let (book, closing, by) = (Arc::clone(&book), closing(&order), by.clone());
-            closing_it = Some(tokio::spawn(async move { book.settle(&[closing], &by, None).await }));
+            let (store, closing, by) = (Arc::clone(&store), closing(&order), by.clone());
+            closing_it = Some(tokio::spawn(async move { store.settle(&[closing], &by, None).await }));
         }
         let gave_up = || {
             notifying.as_ref().is_some_and(JoinHandle::is_finished)
@@ -121,7 +121,7 @@ async fn is_decided_by_the_first(notification_first: bool) -> bool {
     lock.commit().await.unwrap();
     let notified = notifying.expect("one is the notification").await.unwrap();
     let closed = closing_it.expect("one is the close").await.unwrap();
-    let gave_up = matches!(&notified, Err(NotificationError::Later(..) | NotificationError::Book(_)))
+    let gave_up = matches!(&notified, Err(NotificationError::Later(..) | NotificationError::Store(_)))
         || closed
             .as_ref()
             .map_or_else(is_passing, |closed| closed.items.values().any(|reply| matches!(reply, ItemReply::Locked(_))));

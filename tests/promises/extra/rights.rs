@@ -50,11 +50,11 @@ async fn all_works_under_the_roles_of_the_database() {
     world.execute("insert into order_trail (subject, step, actor, detail, at) values ('x', 'came', 'x', 'x', now() - interval '1 year');
                    insert into operator_actions (operator, role, action, subject, state, at, changed_at) values ('x', 'act', 'x', 'x', 'begun', now() - interval '2 days', now() - interval '2 days')").await;
     let client = roles.client("worker", Purpose::Shop);
-    assert!(!book::delete_old_steps(&client).await.unwrap());
+    assert!(!store::delete_old_steps(&client).await.unwrap());
     assert_eq!(world.number("select count(*) from order_trail where at < now() - interval '8 days'").await, 0);
-    book::OperatorActions::new(client.clone()).tidy().await.unwrap();
+    store::OperatorActions::new(client.clone()).tidy().await.unwrap();
     assert_eq!(world.number("select count(*) from operator_actions where state = 'failed'").await, 1);
-    book::Processes::new(client).tidy().await.unwrap();
+    store::Processes::new(client).tidy().await.unwrap();
     let missed = world.overdue_order("tea").await;
     world.becomes(&missed.id, "closed").await;
     eventually("all is sent", async || world.number("select count(*) from outbox").await == 0).await;

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use book::{Actor, BookError, Mode};
 use database::Purpose;
 use gateway_sim::Simulator;
 use order::OrderId;
 use serde_json::json;
 use sqlx::{AssertSqlSafe, Connection as _};
+use store::{Actor, Mode, StoreError};
 use tests::{World, impatient_command, simulator, until_none_is_left};
 
 use super::{SWEEPING, has_listed, insert_order, report};
@@ -163,7 +163,7 @@ async fn api_console_commands_and_repairs_change_nothing_while_timers_go_on() {
     ] {
         let output = world.overdue(&command.split(' ').collect::<Vec<_>>()).await;
         let errors = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.code() == Some(1) && errors.contains(book::WATCHING), "{command}: {errors}");
+        assert!(output.status.code() == Some(1) && errors.contains(store::WATCHING), "{command}: {errors}");
     }
 
     let foreign = world.foreign().await;
@@ -201,9 +201,9 @@ async fn the_database_refuses_every_process_that_still_closes_but_not_the_shop()
     let world = World::new().await;
     world.stock("tea", 10).await;
     let order = world.overdue_order("tea").await;
-    assert!(book::switch_mode(&world.client(1, Purpose::Shop), Mode::Watching, book::SILENT_AFTER).await.unwrap());
-    let refusal = world.book().close_due(&[order.id], &Actor::on_timeout("worker"), None).await.unwrap_err();
-    assert_eq!(refusal, BookError::Misconfigured(book::WATCHING.to_owned()));
+    assert!(store::switch_mode(&world.client(1, Purpose::Shop), Mode::Watching, store::SILENT_AFTER).await.unwrap());
+    let refusal = world.store().close_due(&[order.id], &Actor::on_timeout("worker"), None).await.unwrap_err();
+    assert_eq!(refusal, StoreError::Misconfigured(store::WATCHING.to_owned()));
 
     // Sessions in which `aa13692` and `2ad2fce` settle orders.
     let mut old = sqlx::PgConnection::connect(&world.database_url).await.unwrap();
@@ -218,7 +218,7 @@ async fn the_database_refuses_every_process_that_still_closes_but_not_the_shop()
     assert_eq!(world.number("select max(oldest_program) from overdue_migrations").await, 29);
 
     insert_order(&world, "of-the-shop", "1 hour").await;
-    assert!(book::switch_mode(&world.client(1, Purpose::Shop), Mode::Closing, book::SILENT_AFTER).await.unwrap());
+    assert!(store::switch_mode(&world.client(1, Purpose::Shop), Mode::Closing, store::SILENT_AFTER).await.unwrap());
     assert_eq!(world.number("select max(oldest_program) from overdue_migrations").await, 18);
     old.close().await.unwrap();
     world.close().await;

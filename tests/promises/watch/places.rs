@@ -25,7 +25,7 @@ async fn views_are_watched_by_users_who_may_only_read_them() {
     has_recorded(&world, 3, "has_timeout").await;
     for command in [&["stock", "add", "tea", "1"][..], &["order", "cancel", later.as_str()]] {
         let output = world.overdue(command).await;
-        assert!(String::from_utf8_lossy(&output.stderr).contains(book::WATCHING), "{output:?}");
+        assert!(String::from_utf8_lossy(&output.stderr).contains(store::WATCHING), "{output:?}");
     }
     let mut command = world.command(&["watch"]);
     command.env("OVERDUE_DATABASE_URL", roles.url("operator"));

@@ -3,7 +3,7 @@
 //! There are two forms: a bare order ID in UTF-8 (`842317`), or
 //! `{"v":1,"orders":[{"id":"842317","due":"2026-11-22T08:30:00Z"}]}`. `due` is optional, and ignored if it is invalid.
 //! An entry for a timer has the timer's name as its ID (`receipt:842317`). Workers hold Overdue's own messages until
-//! `due`, but the deadline in the order book decides.
+//! `due`, but the deadline in the order store decides.
 //!
 //! The forms that frameworks write are also supported: an ID as a JSON text or number, or in a list; an ID after a
 //! byte-order mark or before a line end; an object of the shop's own ([`IdFields`]); and a value that Java has

@@ -2,7 +2,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use axum::response::Response;
-use book::Checks;
+use store::Checks;
 use tokio::time::timeout;
 use worker::BulkError;
 

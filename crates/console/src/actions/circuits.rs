@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::response::Response;
-use book::{CircuitTarget, Processes, StoppedEndpoints};
+use store::{CircuitTarget, Processes, StoppedEndpoints};
 
 use super::action::Action;
 use super::recorded_action::{RecordedAction, execute};

@@ -2,9 +2,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::response::Response;
-use book::Actor;
 use order::{Deadline, Operator, OrderId};
 use shop::OrderView;
+use store::Actor;
 
 use super::action::Action;
 use super::recorded_action::{RecordedAction, error_text, execute};

@@ -1,8 +1,8 @@
 use std::sync::Arc;
 
 use axum::response::Response;
-use book::{OperatorActions, ParkedFilter, ParkedState, ParkedTable};
 use broker::{Broker, Publisher};
+use store::{OperatorActions, ParkedFilter, ParkedState, ParkedTable};
 use worker::{ParkedSelection, RequeueResult, move_parked, requeue};
 
 use super::action::Action;

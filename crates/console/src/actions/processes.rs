@@ -1,7 +1,7 @@
 use std::sync::Arc;
 
 use axum::response::Response;
-use book::Processes;
+use store::Processes;
 
 use super::action::Action;
 use super::recorded_action::{RecordedAction, execute};

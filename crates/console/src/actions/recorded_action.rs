@@ -3,8 +3,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::response::{IntoResponse, Redirect, Response};
-use book::{ActionEnd, ActionStart, NewAction, OperatorActions};
 use retry::Policy;
+use store::{ActionEnd, ActionStart, NewAction, OperatorActions};
 use tokio::time::{interval, timeout};
 use worker::BulkProgress;
 

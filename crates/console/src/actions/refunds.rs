@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use axum::response::Response;
-use book::Refunds;
 use order::{Operator, OrderId};
 use shop::PaymentDecision;
+use store::Refunds;
 
 use super::action::Action;
 use super::recorded_action::{RecordedAction, error_text, execute};

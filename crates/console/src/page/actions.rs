@@ -3,7 +3,7 @@ use std::sync::Arc;
 use askama::Template;
 use axum::extract::{Extension, State};
 use axum::response::Response;
-use book::{ActionRow, OperatorActions};
+use store::{ActionRow, OperatorActions};
 use time::OffsetDateTime;
 
 use crate::console::Console;

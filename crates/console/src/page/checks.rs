@@ -5,8 +5,8 @@ use std::sync::Arc;
 use askama::Template;
 use axum::extract::{Extension, State};
 use axum::response::Response;
-use book::{CheckRow, Checks};
 use serde::Deserialize;
+use store::{CheckRow, Checks};
 use time::OffsetDateTime;
 
 use crate::console::Console;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use askama::Template;
 use axum::extract::{Extension, State};
 use axum::response::Response;
-use book::{CircuitState, CircuitTarget, ProcessRow};
+use store::{CircuitState, CircuitTarget, ProcessRow};
 use time::OffsetDateTime;
 
 use crate::console::Console;

@@ -6,8 +6,8 @@ use std::time::Duration;
 use askama::Template;
 use axum::extract::{Extension, State};
 use axum::response::Response;
-use book::Lateness;
 use serde_json::json;
+use store::Lateness;
 use time::OffsetDateTime;
 
 use crate::console::Console;

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use book::{CircuitTarget, Flaw, Overview, ProcessRow, process_flaws};
 use broker::QueueState;
+use store::{CircuitTarget, Flaw, Overview, ProcessRow, process_flaws};
 use time::OffsetDateTime;
 
 use crate::format::{count, messages, number, plain};

@@ -3,7 +3,7 @@ use std::sync::Arc;
 use askama::Template;
 use axum::extract::{Extension, State};
 use axum::response::Response;
-use book::{ProcessRow, Processes};
+use store::{ProcessRow, Processes};
 use time::OffsetDateTime;
 
 use crate::console::Console;

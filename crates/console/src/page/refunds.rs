@@ -5,7 +5,7 @@ use std::sync::Arc;
 use askama::Template;
 use axum::extract::{Extension, State};
 use axum::response::Response;
-use book::{BookError, RefundRecord, Refunds};
+use store::{RefundRecord, Refunds, StoreError};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
@@ -62,7 +62,7 @@ pub(crate) async fn show(State(console): State<Arc<Console>>, Extension(request)
         let at = last.created_at.format(&Rfc3339).unwrap_or_default();
         l.link(&format!("/console/refunds?after={}", encode(&format!("{at}|{}", last.refund_no))))
     });
-    let rows = |found: Result<Vec<RefundRecord>, BookError>| {
+    let rows = |found: Result<Vec<RefundRecord>, StoreError>| {
         found.map(|found| found.into_iter().map(|refund| row(refund, &l)).collect()).map_err(|error| error.to_string())
     };
     let (needing, recent): (Result<Vec<Row>, String>, Result<Vec<Row>, String>) = (rows(needing), rows(recent));

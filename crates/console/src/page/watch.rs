@@ -6,7 +6,7 @@ use std::time::Duration;
 use askama::Template;
 use axum::extract::{Extension, State};
 use axum::response::Response;
-use book::{Delays, OrderGroup, WatchedOrder};
+use store::{Delays, OrderGroup, WatchedOrder};
 use watch::{PendingOrders, Report, StockSample};
 
 use crate::console::Console;

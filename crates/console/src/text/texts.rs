@@ -372,7 +372,7 @@ texts! {
     w_change: "Change by a close", "关闭带来的变化";
     w_no_items: "The sampled orders have no items.", "抽样订单没有商品。";
     w_no_sample: "No order is pending, so there is no sample.", "没有待支付订单，因此没有样本。";
-    w_stock_in_service: "Your service changes the stock. Test it with `overdue book verify`.", "库存由你的服务更改，请用 `overdue book verify` 测试。";
+    w_stock_in_service: "Your service changes the stock. Test it with `overdue shop verify`.", "库存由你的服务更改，请用 `overdue shop verify` 测试。";
     w_sample_failed: "No close could be tried. The findings below give the reason.", "无法试关订单，原因见下方。";
     w_switch: "Overdue orders at the switch", "切换时的逾期订单";
     w_switch_now: "Due in the last hour, would close at once: {}. Older, would wait for `overdue order close-old`: {}.", "最近一小时内到期、将立即关闭：{} 个。更早到期、将等待 `overdue order close-old`：{} 个。";

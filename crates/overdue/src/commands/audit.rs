@@ -1,8 +1,8 @@
 use std::time::Duration;
 
-use book::Audit;
 use comfy_table::{Cell, Table, presets};
 use database::Purpose;
+use store::Audit;
 
 use crate::failure::Failure;
 use crate::output::{print, print_json};
@@ -28,7 +28,7 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     servers::migrated_database(&args.database).await?;
     let client = servers::client(&args.database, 1, Purpose::Shop)?;
     servers::check_columns(&client).await?;
-    let audit = book::audit(&client, args.grace.0).await?;
+    let audit = store::audit(&client, args.grace.0).await?;
     if args.json {
         print_json(&audit)?;
     } else {

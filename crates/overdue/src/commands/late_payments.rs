@@ -1,5 +1,5 @@
-use book::{LatePaymentRule, RuleOrigin};
 use order::LatePayments;
+use store::{LatePaymentRule, RuleOrigin};
 
 use super::migrated_client::migrated_client;
 use crate::failure::Failure;
@@ -27,7 +27,7 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
         within: args.within.map_or(before.within, |within| within.0),
     };
     if rule != before {
-        if let Some(location) = book::registered_order_location(&client).await? {
+        if let Some(location) = store::registered_order_location(&client).await? {
             check_late_payments(&location, rule.treatment)?;
         }
         rule.register(&client, RuleOrigin::Command).await?;

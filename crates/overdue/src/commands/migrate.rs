@@ -22,7 +22,7 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     let version = database::migrate(&mut connection).await?;
     print(format_args!("the schema is up to date: version {version}"));
     if args.roles {
-        book::grant_roles(&servers::client(&args.database, 1, Purpose::Shop)?).await?;
+        store::grant_roles(&servers::client(&args.database, 1, Purpose::Shop)?).await?;
         print("the rights of the roles are granted");
     }
     Ok(())

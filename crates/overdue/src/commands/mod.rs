@@ -1,7 +1,6 @@
 //! Commands that have no folder of their own in the crate, with a file for each.
 
 pub(crate) mod audit;
-pub(crate) mod book;
 pub(crate) mod console_password;
 mod csv_quotes;
 pub(crate) mod gateway;
@@ -18,6 +17,7 @@ pub(crate) mod prune;
 pub(crate) mod publish;
 pub(crate) mod refunds;
 pub(crate) mod shop;
+mod shop_service;
 pub(crate) mod stock;
 pub(crate) mod timer;
 pub(crate) mod topology;

@@ -1,5 +1,5 @@
-use book::{Mode, PruneReport, Pruning, WATCHING};
 use order::Deadline;
+use store::{Mode, PruneReport, Pruning, WATCHING};
 
 use super::migrated_client::migrated_client;
 use crate::failure::Failure;

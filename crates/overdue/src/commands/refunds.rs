@@ -1,6 +1,6 @@
-use book::{RefundRecord, Refunds};
 use clap::{Subcommand, ValueEnum};
 use comfy_table::{Table, presets};
+use store::{RefundRecord, Refunds};
 use time::format_description::well_known::Rfc3339;
 
 use super::migrated_client::migrated_client;

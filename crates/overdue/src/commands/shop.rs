@@ -6,6 +6,7 @@ use mysql::{Finding, Report, RowChange, RowChangeKind, ShopError, ShopFault, Sho
 use order::{Deadline, OrderId};
 use secrecy::{ExposeSecret, SecretString};
 
+use super::shop_service;
 use crate::failure::{Failure, Kind};
 use crate::gateways::gateways;
 use crate::output::{escape, print, print_to_stderr};
@@ -31,12 +32,15 @@ pub(crate) enum Args {
         #[command(flatten)]
         gateways: Box<GatewaySettings>,
     },
+    #[command(flatten)]
+    Service(shop_service::Args),
 }
 
 pub(crate) async fn run(args: Args) -> Result<(), Failure> {
     match args {
         Args::Init { url, database } => init(url.as_ref(), &database).await,
         Args::Check { file, ids, database, gateways } => check(&file, &ids, &database, &gateways).await,
+        Args::Service(args) => shop_service::run(args).await,
     }
 }
 

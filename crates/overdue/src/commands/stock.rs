@@ -1,9 +1,9 @@
-use book::{Mode, WATCHING};
 use clap::Subcommand;
 use database::Purpose;
+use store::{Mode, WATCHING};
 
 use crate::failure::Failure;
-use crate::order_location::are_elsewhere;
+use crate::order_location::are_remote;
 use crate::output::print;
 use crate::servers;
 use crate::settings::DatabaseSettings;
@@ -25,7 +25,7 @@ pub(crate) enum Args {
 pub(crate) async fn run(args: Args) -> Result<(), Failure> {
     let Args::Add { database, sku, quantity } = args;
     let mut connection = servers::migrated_database(&database).await?;
-    if are_elsewhere(&database).await? {
+    if are_remote(&database).await? {
         return Err(Failure::settings("the shop stores the orders and their stock: change the stock there".to_owned()));
     }
     // The guard of the watch does not stand under a view.

@@ -68,7 +68,7 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
             let claimed = ownership::claim(&client, &broker).await?;
             claimed
                 .ok_or_else(|| Failure::negative("PostgreSQL does not report the identity of the server".to_owned()))?;
-            book::claim_registrations(&client).await?;
+            store::claim_registrations(&client).await?;
             print(format_args!(
                 "the virtual host {} belongs to this database, and so do its payment gateways and webhook endpoints",
                 broker.vhost()

@@ -1,7 +1,7 @@
-use book::{StoppedEndpoint, StoppedEndpoints};
 use clap::Subcommand;
 use comfy_table::{Table, presets};
 use serde::Serialize;
+use store::{StoppedEndpoint, StoppedEndpoints};
 
 use super::migrated_client::migrated_client;
 use crate::failure::Failure;

@@ -3,9 +3,9 @@
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-use book::{Audit, LatePaymentRule};
 use broker::Broker;
 use database::Purpose;
+use store::{Audit, LatePaymentRule};
 use tokio_util::sync::CancellationToken;
 
 use super::args::Args;
@@ -106,5 +106,5 @@ impl Deployment {
 
 /// Checks the rules of Overdue's database.
 pub(super) async fn audit(database: &DatabaseSettings) -> Result<Audit, Failure> {
-    Ok(book::audit(&servers::client(database, 1, Purpose::Shop)?, GRACE).await?)
+    Ok(store::audit(&servers::client(database, 1, Purpose::Shop)?, GRACE).await?)
 }

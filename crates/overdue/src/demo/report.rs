@@ -1,6 +1,6 @@
 //! Parts of the report at the end that all shops have.
 
-use book::{Audit, Check};
+use store::{Audit, Check};
 
 /// Report at the end of the demo.
 pub(super) struct Report {

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use book::{HEARTBEAT_EVERY, Mode, ProcessRow, Processes};
 use broker::Broker;
 use database::Purpose;
+use store::{HEARTBEAT_EVERY, Mode, ProcessRow, Processes};
 
 use crate::failure::Failure;
 use crate::output::print;
@@ -74,7 +74,7 @@ pub(super) fn refuse_other_machine(is_local: bool, address: &str) -> Result<(), 
 /// Fails if this database watches the orders of a shop, because the demo would end the watch and close them.
 async fn refuse_watch(settings: &DatabaseSettings) -> Result<(), Failure> {
     let client = servers::client(settings, 1, Purpose::Shop)?;
-    if Mode::of(&client).await? == Mode::Closing || book::registered_order_location(&client).await?.is_none() {
+    if Mode::of(&client).await? == Mode::Closing || store::registered_order_location(&client).await?.is_none() {
         return Ok(());
     }
     let advice = "Overdue watches a shop on this database: use a separate database and virtual host for the demo";

@@ -3,11 +3,11 @@
 
 use std::time::Duration;
 
-use book::{
-    BookError, Flaw, GatewayEntry, MissingStock, OrderBook, PageRequest, ParkedGroup, ParkedTable, Processes,
-    StoppedEndpoint, StoppedEndpoints, process_flaws,
-};
 use database::{Client, SqlxConnection};
+use store::{
+    Flaw, GatewayEntry, MissingStock, OrderStore, PageRequest, ParkedGroup, ParkedTable, Processes, StoppedEndpoint,
+    StoppedEndpoints, StoreError, process_flaws,
+};
 
 use super::finding::Finding;
 use crate::failure::Failure;
@@ -41,8 +41,8 @@ pub(super) async fn examine_contents(
     findings.extend(missing_stock(client).await?);
     findings.extend(overdue_work(client).await?);
     findings.extend(stopped_endpoints(client).await?);
-    let is_led = book::has_sweep_leader(client).await?;
-    match sweep(&*settings.orders.book(client), is_led).await {
+    let is_led = store::has_sweep_leader(client).await?;
+    match sweep(&*settings.orders.store(client), is_led).await {
         Ok(finding) => findings.extend(finding),
         // The examination of the shop reports that it cannot be reached. A watch refuses the list, which also tidies
         // up.
@@ -61,28 +61,28 @@ async fn missing_indexes(client: &Client) -> Result<Vec<Finding>, Failure> {
         let advice = "create it as migrations/ does (`create index concurrently`), or `reindex` it if it is invalid";
         Finding::new(format!("index {index}"), problem, advice)
     };
-    Ok(book::missing_indexes(client).await?.into_iter().map(finding).collect())
+    Ok(store::missing_indexes(client).await?.into_iter().map(finding).collect())
 }
 
 /// Findings about the processes, about their circuit breakers, and about the place where they look for orders.
 async fn process_findings(client: &Client, settings: &LocalSettings<'_>) -> Result<Vec<Finding>, Failure> {
     let mut findings = Vec::new();
-    if let Some(conflict) = book::order_location_conflict(client, settings.orders.registered()).await? {
+    if let Some(conflict) = store::order_location_conflict(client, settings.orders.registered()).await? {
         let advice =
             "correct the settings: no process starts with them, because it would query the wrong location for orders";
-        findings.push(Finding::new("order book", conflict.to_string(), advice));
+        findings.push(Finding::new("order store", conflict.to_string(), advice));
     }
     let processes = Processes::new(client.clone()).all().await?;
     let mut flaws = process_flaws(&processes, settings.has_endpoints);
-    flaws.extend(book::circuit_flaws(&processes));
-    flaws.extend(book::flaws(client).await?);
+    flaws.extend(store::circuit_flaws(&processes));
+    flaws.extend(store::flaws(client).await?);
     if settings.orders.registered().is_remote() {
-        flaws.extend(book::remote_order_flaws(client).await?);
+        flaws.extend(store::remote_order_flaws(client).await?);
     }
-    flaws.extend(book::held_orders_flaw(client).await?);
+    flaws.extend(store::held_orders_flaw(client).await?);
     let finding = |Flaw { object, problem, advice }| Finding::new(object, escape(&problem), advice);
     findings.extend(flaws.into_iter().map(finding));
-    for (gateway, orders) in book::unserved_gateways(client, &processes).await? {
+    for (gateway, orders) in store::unserved_gateways(client, &processes).await? {
         let problem = format!("{orders} orders past their deadline wait for it, but no worker has its settings");
         let advice = "set them for the workers again";
         findings.push(Finding::new(format!("payment gateway {}", escape(&gateway)), problem, advice));
@@ -112,14 +112,14 @@ async fn missing_stock(client: &Client) -> Result<Vec<Finding>, Failure> {
         );
         Finding::new(format!("order {}", escape(&order)), problem, advice)
     };
-    Ok(book::missing_stock(client).await?.into_iter().map(finding).collect())
+    Ok(store::missing_stock(client).await?.into_iter().map(finding).collect())
 }
 
 /// Findings about orders and timers that are past their time.
 async fn overdue_work(client: &Client) -> Result<Vec<Finding>, Failure> {
-    let orders = book::orders_past_deadline(client).await?;
-    let unclear = book::orders_unclear_at_gateway(client).await?;
-    let timers = book::timers_past_due(client).await?;
+    let orders = store::orders_past_deadline(client).await?;
+    let unclear = store::orders_unclear_at_gateway(client).await?;
+    let timers = store::timers_past_due(client).await?;
     let findings = [
         (
             orders,
@@ -144,8 +144,8 @@ async fn overdue_work(client: &Client) -> Result<Vec<Finding>, Failure> {
 }
 
 async fn stuck_refunds(client: &Client) -> Result<Vec<Finding>, Failure> {
-    let waiting = book::refunds_waiting(client).await?;
-    let blocked = book::refunds_needing_person(client).await?;
+    let waiting = store::refunds_waiting(client).await?;
+    let blocked = store::refunds_needing_person(client).await?;
     let findings = [
         (
             waiting,
@@ -176,11 +176,11 @@ async fn stopped_endpoints(client: &Client) -> Result<Vec<Finding>, Failure> {
     Ok(StoppedEndpoints::new(client.clone()).all().await?.into_iter().map(finding).collect())
 }
 
-async fn sweep(book: &dyn OrderBook, is_led: bool) -> Result<Option<Finding>, BookError> {
+async fn sweep(store: &dyn OrderStore, is_led: bool) -> Result<Option<Finding>, StoreError> {
     let page = PageRequest { grace: Duration::ZERO, after: None, orders_max: 1 };
-    if book.overdue(&page).await?.is_none() {
-        let problem = "is impossible, because this order book cannot list overdue orders";
-        let advice = "add such a list to the order book, or monitor the orders past their deadline yourself";
+    if store.overdue(&page).await?.is_none() {
+        let problem = "is impossible, because this order store cannot list overdue orders";
+        let advice = "add such a list to the order store, or monitor the orders past their deadline yourself";
         return Ok(Some(Finding::new("sweep", problem, advice)));
     }
     Ok(missing_sweep(is_led))
@@ -203,11 +203,11 @@ async fn parked_messages(client: &Client) -> Result<Vec<Finding>, Failure> {
 async fn gateway_findings(client: &Client, settings: &LocalSettings<'_>) -> Result<Vec<Finding>, Failure> {
     let mut findings = Vec::new();
     let default = settings.default_gateway.map(GatewayName::as_str);
-    for conflict in book::gateway_conflicts(client, settings.gateways, default).await? {
+    for conflict in store::gateway_conflicts(client, settings.gateways, default).await? {
         let advice = "correct the settings: no process starts with them, because it would query fewer or other accounts than the others";
         findings.push(Finding::new("payment gateways", conflict.to_string(), advice));
     }
-    for (gateway, orders) in book::unknown_gateways(client).await? {
+    for (gateway, orders) in store::unknown_gateways(client).await? {
         let problem =
             format!("{orders} orders past their deadline wait for it, but no process has ever had its settings");
         let advice = "add its settings to the workers, or correct the name of the gateway in the orders' payments";
@@ -227,23 +227,23 @@ fn rounded(duration: Duration) -> String {
 #[cfg(test)]
 mod tests {
     use async_trait::async_trait;
-    use book::{
-        Actor, BookResult, CloseRequest, ClosedOrder, LoadedOrder, OverduePage, Payment, PaymentOutcome, TradeNote,
+    use order::OrderId;
+    use store::{
+        Actor, CloseRequest, ClosedOrder, LoadedOrder, OverduePage, Payment, PaymentOutcome, StoreResult, TradeNote,
         UnmatchedPayment,
     };
-    use order::OrderId;
 
     use super::*;
 
-    /// Order book without orders. `has_pages` is true if it can list overdue orders.
-    struct EmptyBook {
+    /// Order store without orders. `has_pages` is true if it can list overdue orders.
+    struct EmptyStore {
         has_pages: bool,
     }
 
     #[async_trait]
-    impl OrderBook for EmptyBook {
-        async fn load(&self, _: &[OrderId], _: Option<&str>) -> BookResult<LoadedOrder> {
-            Err(BookError::Unavailable(String::new()))
+    impl OrderStore for EmptyStore {
+        async fn load(&self, _: &[OrderId], _: Option<&str>) -> StoreResult<LoadedOrder> {
+            Err(StoreError::Unavailable(String::new()))
         }
 
         async fn settle(
@@ -251,23 +251,23 @@ mod tests {
             _: &[CloseRequest],
             _: &Actor,
             _: Option<&trace::TraceParent>,
-        ) -> BookResult<ClosedOrder> {
-            Err(BookError::Unavailable(String::new()))
+        ) -> StoreResult<ClosedOrder> {
+            Err(StoreError::Unavailable(String::new()))
         }
 
-        async fn pay(&self, _: &[Payment], _: &Actor, _: Option<&trace::TraceParent>) -> BookResult<PaymentOutcome> {
-            Err(BookError::Unavailable(String::new()))
+        async fn pay(&self, _: &[Payment], _: &Actor, _: Option<&trace::TraceParent>) -> StoreResult<PaymentOutcome> {
+            Err(StoreError::Unavailable(String::new()))
         }
 
-        async fn record_trade_notes(&self, _: &[TradeNote]) -> Result<(), BookError> {
+        async fn record_trade_notes(&self, _: &[TradeNote]) -> Result<(), StoreError> {
             Ok(())
         }
 
-        async fn record_unmatched_payments(&self, _: &[UnmatchedPayment]) -> Result<(), BookError> {
+        async fn record_unmatched_payments(&self, _: &[UnmatchedPayment]) -> Result<(), StoreError> {
             Ok(())
         }
 
-        async fn overdue(&self, _: &PageRequest) -> Result<Option<OverduePage>, BookError> {
+        async fn overdue(&self, _: &PageRequest) -> Result<Option<OverduePage>, StoreError> {
             Ok(self.has_pages.then(|| OverduePage { ids: Vec::new(), next: None }))
         }
     }
@@ -275,7 +275,7 @@ mod tests {
     #[tokio::test]
     async fn a_book_that_cannot_be_swept_is_a_finding_and_so_is_a_missing_sweep() {
         let problem = async |has_pages, is_led| {
-            sweep(&EmptyBook { has_pages }, is_led).await.unwrap().map(|finding| finding.problem)
+            sweep(&EmptyStore { has_pages }, is_led).await.unwrap().map(|finding| finding.problem)
         };
         assert!(problem(false, true).await.unwrap().contains("cannot list"));
         assert_eq!(problem(true, false).await.unwrap(), "no process sweeps");

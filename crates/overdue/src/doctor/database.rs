@@ -2,8 +2,8 @@
 
 use std::time::Instant;
 
-use book::{Flaw, SlowLookup};
 use database::{DatabaseError, Purpose, SchemaError, SessionProperties};
+use store::{Flaw, SlowLookup};
 use time::OffsetDateTime;
 
 use super::clock::compare_clocks;
@@ -47,7 +47,7 @@ pub(super) async fn examine(
         let now = compare_clocks(&mut connection, findings).await?;
         match database::check(&mut connection).await {
             Ok(_) => {
-                let unfit = book::unfit_columns(&client).await?;
+                let unfit = store::unfit_columns(&client).await?;
                 if unfit.is_empty() {
                     examine_own_tables(settings, findings).await?;
                 }
@@ -81,11 +81,11 @@ pub(super) async fn examine(
 
 async fn examine_own_tables(settings: &DatabaseSettings, findings: &mut Vec<Finding>) -> Result<(), Failure> {
     let settling = servers::client(settings, 1, Purpose::Settle)?;
-    for slow in book::slow_lookups(&settling).await? {
+    for slow in store::slow_lookups(&settling).await? {
         let problem = slow_lookup(&slow);
         findings.push(Finding::new(slow.column, problem, slow.advice));
     }
-    for Flaw { object, problem, advice } in book::view_flaws(&settling).await? {
+    for Flaw { object, problem, advice } in store::view_flaws(&settling).await? {
         findings.push(Finding::new(object, escape(&problem), advice));
     }
     Ok(())

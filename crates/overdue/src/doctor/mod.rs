@@ -10,10 +10,10 @@ mod shop;
 use std::time::Instant;
 
 use ::database::Purpose;
-use book::Flaw;
 use broker::RefusedEvents;
 use futures_util::FutureExt;
 use serde::Serialize;
+use store::Flaw;
 use time::OffsetDateTime;
 
 use self::contents::LocalSettings;

@@ -1,7 +1,7 @@
 //! Facts about a deployment that its operator should know, and that are no faults.
 
-use book::{LatePaymentRule, Mode};
 use database::Client;
+use store::{LatePaymentRule, Mode};
 
 use super::finding::Finding;
 use crate::settings::{LatePaymentSettings, RetentionSettings};
@@ -26,7 +26,7 @@ pub(super) async fn of_deployment(
         let advice = "a process with these settings starts only if no other runs, and then changes the rule";
         notes.push(Finding::new("late payments", problem, advice));
     }
-    if retention.keep_orders.is_none() && book::keeps_settled_orders(client, MANY_ORDERS).await == Ok(true) {
+    if retention.keep_orders.is_none() && store::keeps_settled_orders(client, MANY_ORDERS).await == Ok(true) {
         let advice =
             "set OVERDUE_KEEP_ORDERS for the sweep; `overdue prune --dry-run --keep-orders 90days` counts first";
         notes.push(Finding::new("orders", "a million or more are settled, and are kept for ever", advice));

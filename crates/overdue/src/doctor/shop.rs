@@ -44,7 +44,7 @@ pub(super) async fn examine_service(service: &ShopService, reminds: bool, late_p
         Err(fault) => {
             let advice = match fault {
                 CallFault::Misconfigured(_) => {
-                    "compare OVERDUE_SHOP_SECRET, OVERDUE_SHOP_KEY_ID and OVERDUE_SHOP_URL with the service's settings, and the clocks; `overdue book verify` checks the details"
+                    "compare OVERDUE_SHOP_SECRET, OVERDUE_SHOP_KEY_ID and OVERDUE_SHOP_URL with the service's settings, and the clocks; `overdue shop verify` checks the details"
                 }
                 _ => "check that the service runs and can be reached from this machine; no order is settled until then",
             };

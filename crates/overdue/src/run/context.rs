@@ -1,12 +1,12 @@
 use std::sync::Arc;
 
-use book::{Mode, OrderBook};
 use broker::{Broker, BrokerRole, Topology};
 use console::Access;
 use database::{Client, SqlxPool};
 use order::Lanes;
+use store::{Mode, OrderStore};
 use tokio_util::sync::CancellationToken;
-use watch::{OrderReader, WatchingBook};
+use watch::{OrderReader, WatchingStore};
 use webhook::Endpoint;
 use worker::Gateways;
 
@@ -137,10 +137,10 @@ impl<'a> Context<'a> {
         self.settings.mode.mode()
     }
 
-    /// Returns the order book for the mode of this process. `watching` makes that of a watch.
-    pub(super) fn book(&self, client: &Client, watching: fn(OrderReader) -> WatchingBook) -> Arc<dyn OrderBook> {
+    /// Returns the order store for the mode of this process. `watching` makes that of a watch.
+    pub(super) fn store(&self, client: &Client, watching: fn(OrderReader) -> WatchingStore) -> Arc<dyn OrderStore> {
         match self.mode() {
-            Mode::Closing => self.orders.book(client),
+            Mode::Closing => self.orders.store(client),
             Mode::Watching => Arc::new(watching(self.orders.reader(client))),
         }
     }

@@ -3,8 +3,8 @@
 
 use std::collections::HashMap;
 
-use book::{CircuitTarget, HEARTBEAT_EVERY, Heartbeat, Lateness, ProbeRequest, Processes};
 use database::Client;
+use store::{CircuitTarget, HEARTBEAT_EVERY, Heartbeat, Lateness, ProbeRequest, Processes};
 use time::OffsetDateTime;
 use tokio_util::sync::CancellationToken;
 use trace::Throttle;

@@ -9,13 +9,13 @@ use database::{Client, Purpose, SqlxPool};
 use futures_util::FutureExt as _;
 use prometheus_client::registry::Registry;
 use tokio_util::task::TaskTracker;
-use worker::{SharedBook, SharedTimers};
+use worker::{SharedStore, SharedTimers};
 
-use super::books::Books;
 use super::context::Context;
 use super::metrics::RoleMetrics;
 use super::port::Port;
 use super::samples::Sampler;
+use super::stores::Stores;
 use crate::failure::Failure;
 use crate::order_location::OrderLocation;
 use crate::servers;
@@ -35,7 +35,7 @@ pub(super) fn serve(
     context: &Context<'_>,
     port: Port,
     pages: Pages,
-    books: Option<Books>,
+    stores: Option<Stores>,
     metrics: &RoleMetrics,
     vitals: Client,
 ) -> Result<impl Future<Output = ()> + Send + 'static, Failure> {
@@ -45,7 +45,7 @@ pub(super) fn serve(
     metrics.register(&mut registry);
     registry.register_collector(Box::new(samples.clone()));
     let probe = context.broker.clone().map(|broker| BrokerProbe::new(broker, context.topology.clone()));
-    let mut checks = readiness_checks(books, orders.as_ref());
+    let mut checks = readiness_checks(stores, orders.as_ref());
     let is_broker_checked = context.is_broker_checked.clone();
     checks.push(Box::new(move || {
         let waits = "the broker is available again, and the roles that need it begin within seconds";
@@ -93,12 +93,12 @@ pub(super) fn serve(
 
 /// The reasons why this process may be unable to settle orders or to serve requests, each checked when its health is
 /// queried.
-fn readiness_checks(books: Option<Books>, orders: Option<&OrderService>) -> Vec<ReadinessCheck> {
-    let of_book = |book: SharedBook| -> ReadinessCheck { Box::new(move || Some(book.problem()?.0)) };
+fn readiness_checks(stores: Option<Stores>, orders: Option<&OrderService>) -> Vec<ReadinessCheck> {
+    let of_store = |store: SharedStore| -> ReadinessCheck { Box::new(move || Some(store.problem()?.0)) };
     let of_timers = |timers: SharedTimers| -> ReadinessCheck { Box::new(move || Some(timers.problem()?.0)) };
     let mut checks = Vec::new();
-    if let Some(Books { orders, timers, .. }) = books {
-        checks.extend([of_book(orders), of_timers(timers)]);
+    if let Some(Stores { orders, timers, .. }) = stores {
+        checks.extend([of_store(orders), of_timers(timers)]);
     }
     checks.extend(orders.map(|orders| exhausted(orders.pool.clone())));
     checks

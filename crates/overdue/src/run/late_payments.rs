@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use book::{LatePaymentRule, ProcessRow, RuleOrigin, SILENT_AFTER};
 use database::Client;
+use store::{LatePaymentRule, ProcessRow, RuleOrigin, SILENT_AFTER};
 use tokio_util::sync::CancellationToken;
 
 use super::other_processes::conflicting_process;

@@ -1,7 +1,6 @@
 //! `overdue run`: the roles of a process, from start to stop.
 
 mod background_task;
-mod books;
 mod context;
 mod heartbeat;
 mod http;
@@ -14,6 +13,7 @@ mod requirements;
 mod roles;
 mod samples;
 mod server_wait;
+mod stores;
 mod tasks;
 
 use std::time::{Duration, Instant};

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use book::{Mode, SILENT_AFTER};
 use database::Client;
+use store::{Mode, SILENT_AFTER};
 use tokio_util::sync::CancellationToken;
 
 use super::other_processes::conflicting_process;
@@ -23,8 +23,8 @@ pub(super) async fn enter(client: &Client, mode: Mode) -> Result<(), Failure> {
     while Mode::of(client).await? != mode {
         // After an outage of the database, all processes are silent although they run.
         refuse_other_mode(client, mode, SILENT_AFTER).await?;
-        if book::switch_mode(client, mode, SILENT_AFTER).await?
-            && let Some(period) = book::watch_period(client).await?.filter(|_| mode == Mode::Closing)
+        if store::switch_mode(client, mode, SILENT_AFTER).await?
+            && let Some(period) = store::watch_period(client).await?.filter(|_| mode == Mode::Closing)
         {
             let (at_once, held) = (period.closed_at_once.unwrap_or_default(), period.held.unwrap_or_default());
             tracing::warn!(

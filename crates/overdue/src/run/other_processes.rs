@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use book::{BookError, ProcessRow, Processes};
 use database::Client;
+use store::{ProcessRow, Processes, StoreError};
 
 /// Time between two readings of the heartbeats.
 const READ_EVERY: Duration = Duration::from_millis(500);
@@ -11,12 +11,12 @@ const READ_EVERY: Duration = Duration::from_millis(500);
 /// Returns a process that runs while `differs` returns true, among those for which `counts` does. The heartbeat of one
 /// that was killed stays for some seconds, so this waits until each has either sent another one or become silent.
 /// Silent ones get the time `patience` to send one.
-pub(super) async fn conflicting_process<F: Future<Output = Result<bool, BookError>>>(
+pub(super) async fn conflicting_process<F: Future<Output = Result<bool, StoreError>>>(
     client: &Client,
     patience: Duration,
     counts: fn(&ProcessRow) -> bool,
     differs: impl Fn() -> F,
-) -> Result<Option<String>, BookError> {
+) -> Result<Option<String>, StoreError> {
     let (processes, begun) = (Processes::new(client.clone()), Instant::now());
     let mut before: Option<Vec<ProcessRow>> = None;
     while differs().await? {

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use book::{Mode, ServiceKind};
 use broker::{Broker, Topology};
 use database::{Purpose, SqlxPool};
 use relay::Relay;
+use store::{Mode, ServiceKind};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use webhook::Endpoint;

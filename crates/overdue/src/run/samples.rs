@@ -58,10 +58,10 @@ impl Sampler {
         loop {
             ticks.tick().await;
             let backlog = in_time(async { relay::backlog(&mut *self.pool.get().await.ok()?).await.ok() }).await;
-            let past = in_time(async { book::orders_past_deadline(&self.client).await.ok() }).await;
-            let timers = in_time(async { book::timers_past_due(&self.client).await.ok() }).await;
-            let refunds = in_time(async { book::refunds_needing_person(&self.client).await.ok() }).await;
-            let parked = in_time(async { book::parked_messages(&self.client).await.ok() }).await;
+            let past = in_time(async { store::orders_past_deadline(&self.client).await.ok() }).await;
+            let timers = in_time(async { store::timers_past_due(&self.client).await.ok() }).await;
+            let refunds = in_time(async { store::refunds_needing_person(&self.client).await.ok() }).await;
+            let parked = in_time(async { store::parked_messages(&self.client).await.ok() }).await;
             let queues = match &self.management {
                 None => Some(Vec::new()),
                 Some((management, vhost)) => in_time(async { management.queues(vhost).await.ok() }).await,

@@ -1,8 +1,8 @@
 use std::time::Duration;
 
-use book::LatePaymentRule;
 use clap::Args;
 use order::LatePayments;
+use store::LatePaymentRule;
 
 use super::duration::{HumanDuration, positive};
 

@@ -1,6 +1,6 @@
-use book::Mode;
 use clap::Args;
 use clap::builder::BoolishValueParser;
+use store::Mode;
 
 /// Mode of a process.
 #[derive(Debug, Clone, Copy, Default, Args)]

@@ -1,6 +1,6 @@
 use order::{
-    Deadline, Decision, Heard, Money, OrderFacts, OrderStatus, ParkReason, PaymentFacts, PaymentState, Prepay, Receipt,
-    Verdict, decide,
+    Deadline, Decision, GatewayReport, Money, OrderFacts, OrderStatus, ParkReason, PaymentFacts, PaymentState, Prepay,
+    Receipt, Verdict, decide,
 };
 use serde_json::{Value, json};
 use time::OffsetDateTime;
@@ -76,7 +76,8 @@ fn test(
     };
     let payments = if answer == GatewayAnswer::NoPayment { Vec::new() } else { vec![payment.clone()] };
     let facts = OrderFacts { status, deadline, payments };
-    let heard: Vec<Heard<'_>> = verdict.iter().map(|verdict| Heard { payment: &payment, verdict }).collect();
+    let heard: Vec<GatewayReport<'_>> =
+        verdict.iter().map(|verdict| GatewayReport { payment: &payment, verdict }).collect();
     let decision = match decide(Some(&facts), &heard, now) {
         Decision::Nothing(_) => "nothing",
         Decision::Wait(_) => "wait",

@@ -1,18 +1,18 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use book::{BegunCloses, BookError, RemoteOrder, RemotePayment, ShopSearch, WatchLog, load_apart};
 use mysql::{FoundOrder, FoundOrders, OrderTerms, ShopDatabase};
 use order::{Deadline, Money, OrderId, OrderStatus, Prepay};
+use store::{BegunCloses, RemoteOrder, RemotePayment, ShopSearch, StoreError, WatchLog, load_apart};
 use time::OffsetDateTime;
 
-use crate::RemoteBook;
+use crate::RemoteStore;
 use crate::tables::pending_order;
 
 /// Records orders that the search has found.
 pub(super) struct Intake {
     pub(super) database: Arc<ShopDatabase>,
-    pub(super) book: RemoteBook,
+    pub(super) store: RemoteStore,
     pub(super) record: ShopSearch,
     pub(super) closes: BegunCloses,
     /// Record of the watch, and the earliest deadline of its timeouts. `None` means that the deployment closes orders.
@@ -30,7 +30,7 @@ impl Intake {
         FoundOrders { waiting, ended }: FoundOrders,
         old_before: Option<OffsetDateTime>,
         position: Option<&str>,
-    ) -> Result<i64, BookError> {
+    ) -> Result<i64, StoreError> {
         if let Some((log, arm_from)) = &self.watch {
             let waiting: Vec<_> = waiting.into_iter().map(pending_order).collect();
             log.record_found(&waiting, &ended, Some(*arm_from)).await?;
@@ -71,8 +71,8 @@ impl Intake {
 
     /// Loads orders that have changed at the shop, which records their state and arms their timeouts. An order that makes
     /// a call fail is left to its message.
-    pub(super) async fn load(&self, ids: &[OrderId]) -> Result<(), BookError> {
-        load_apart(&self.book, ids).await.map(drop)
+    pub(super) async fn load(&self, ids: &[OrderId]) -> Result<(), StoreError> {
+        load_apart(&self.store, ids).await.map(drop)
     }
 }
 

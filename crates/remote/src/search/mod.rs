@@ -13,15 +13,15 @@ mod table_reading;
 use std::sync::Arc;
 use std::time::Duration;
 
-use book::{BegunCloses, BookError, ShopSearch, WatchLog};
 use database::Client;
 use futures_util::future::OptionFuture;
 use mysql::ShopDatabase;
+use store::{BegunCloses, ShopSearch, StoreError, WatchLog};
 use time::OffsetDateTime;
 use trace::Throttle;
 
 use self::intake::Intake;
-use crate::{RemoteBook, ShopTables};
+use crate::{RemoteStore, ShopTables};
 
 /// Search for orders in the tables of a shop.
 pub struct OrderSearch {
@@ -46,9 +46,9 @@ impl OrderSearch {
         is_leader: impl Fn() -> bool + Send + Sync + 'static,
     ) -> Self {
         let shop = ShopTables::new(Arc::clone(&database), client.clone());
-        let book = RemoteBook::new(Arc::new(shop), book::RemoteOrderTable::new(client.clone()));
+        let store = RemoteStore::new(Arc::new(shop), store::RemoteOrderTable::new(client.clone()));
         let (record, closes) = (ShopSearch::new(client.clone()), BegunCloses::new(client.clone()));
-        let intake = Intake { database, book, record, closes, watch: None };
+        let intake = Intake { database, store, record, closes, watch: None };
         Self { intake, is_leader: Box::new(is_leader), warnings: Throttle::default() }
     }
 
@@ -75,7 +75,7 @@ impl OrderSearch {
     }
 
     /// Reports a failure, and waits before the next attempt.
-    async fn wait_after(&self, error: &BookError) {
+    async fn wait_after(&self, error: &StoreError) {
         if let Some(more) = self.warnings.lets_through(&error.to_string()) {
             tracing::warn!(%error, more, "the search for orders of the shop is interrupted");
         }

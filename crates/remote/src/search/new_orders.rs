@@ -1,10 +1,10 @@
 use std::time::{Duration, Instant};
 
-use book::BookError;
 use mysql::{NewOrders, ShopError};
+use store::StoreError;
 
 use super::{OrderSearch, REST_FACTOR};
-use crate::tables::book_error;
+use crate::tables::store_error;
 
 /// Time between two looks.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
@@ -36,7 +36,7 @@ impl OrderSearch {
     }
 
     /// Returns the pause before the next look.
-    async fn look(&self, search: &mut Option<NewOrders>) -> Result<Duration, BookError> {
+    async fn look(&self, search: &mut Option<NewOrders>) -> Result<Duration, StoreError> {
         let (database, record) = (&self.intake.database, &self.intake.record);
         let state = record.state().await?;
         let current = match search {
@@ -73,12 +73,12 @@ impl OrderSearch {
     }
 
     /// Records a failure of the shop's database, which all consoles show.
-    async fn noting_outage<T>(&self, result: Result<T, ShopError>) -> Result<T, BookError> {
+    async fn noting_outage<T>(&self, result: Result<T, ShopError>) -> Result<T, StoreError> {
         match result {
             Ok(value) => Ok(value),
             Err(error) => {
                 self.intake.record.record_outage(Some(&error.to_string())).await?;
-                Err(book_error(error))
+                Err(store_error(error))
             }
         }
     }

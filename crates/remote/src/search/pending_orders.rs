@@ -1,11 +1,11 @@
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
-use book::{BookError, PendingOrder};
 use order::OrderId;
+use store::{PendingOrder, StoreError};
 
 use super::{OrderSearch, REST_FACTOR};
-use crate::tables::book_error;
+use crate::tables::store_error;
 
 /// Number of orders that are checked at a time.
 const ORDERS_MAX: usize = 512;
@@ -34,7 +34,7 @@ impl OrderSearch {
 
     /// Loads orders again that were closed a minute ago. A payment that has begun meanwhile is then found, and closed or
     /// refunded.
-    async fn read_late_trades(&self) -> Result<(), BookError> {
+    async fn read_late_trades(&self) -> Result<(), StoreError> {
         loop {
             let closed = self.intake.closes.recorded(ORDERS_MAX).await?;
             if closed.is_empty() {
@@ -46,13 +46,13 @@ impl OrderSearch {
     }
 
     /// Returns how long the shop's database has worked.
-    async fn check_all_pending(&self) -> Result<Duration, BookError> {
+    async fn check_all_pending(&self) -> Result<Duration, StoreError> {
         let (mut after, mut took) = (None, Duration::ZERO);
         loop {
             let (pending, next) = self.intake.record.pending(after.as_ref(), ORDERS_MAX).await?;
             let ids: Vec<OrderId> = pending.iter().map(|order| order.id.clone()).collect();
             let begun = Instant::now();
-            let waiting = self.intake.database.still_waiting(&ids).await.map_err(book_error)?;
+            let waiting = self.intake.database.still_waiting(&ids).await.map_err(store_error)?;
             took += begun.elapsed();
             let waiting: HashMap<_, _> = waiting.into_iter().map(|order| (order.id, order.terms)).collect();
             let is_unchanged = |order: &PendingOrder| match waiting.get(&order.id) {

@@ -1,11 +1,11 @@
 use std::time::{Duration, Instant};
 
-use book::BookError;
 use mysql::{FoundOrders, TablePart};
+use store::StoreError;
 use time::OffsetDateTime;
 
 use super::{OrderSearch, REST_FACTOR, RETRY_EVERY};
-use crate::tables::book_error;
+use crate::tables::store_error;
 
 /// Minimum time between two readings of the table.
 const READ_EVERY: Duration = Duration::from_secs(10);
@@ -41,11 +41,11 @@ impl OrderSearch {
     }
 
     /// Returns the number of orders that wait for a decision of the operator.
-    async fn read_parts(&self, rest_factor: u32) -> Result<i64, BookError> {
+    async fn read_parts(&self, rest_factor: u32) -> Result<i64, StoreError> {
         let (mut previous, mut old): (Option<TablePart>, _) = (None, 0);
         while previous.as_ref().is_none_or(|part| !part.is_last()) {
             let begun = Instant::now();
-            let mut part = self.intake.database.waiting_after(previous.as_ref()).await.map_err(book_error)?;
+            let mut part = self.intake.database.waiting_after(previous.as_ref()).await.map_err(store_error)?;
             let rest = begun.elapsed().saturating_mul(rest_factor);
             let old_before = self.old_before().await?;
             old += self
@@ -64,7 +64,7 @@ impl OrderSearch {
 
     /// Returns the time before which orders were due that wait for a decision of the operator. The first search for new
     /// orders sets it.
-    async fn old_before(&self) -> Result<Option<OffsetDateTime>, BookError> {
+    async fn old_before(&self) -> Result<Option<OffsetDateTime>, StoreError> {
         loop {
             let state = self.intake.record.state().await?;
             if state.position.is_some() {

@@ -2,10 +2,10 @@
 
 use std::collections::HashMap;
 
-use book::RemotePayment;
 use order::{Money, OrderId, OrderStatus, Prepay, is_currency};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use store::RemotePayment;
 
 use crate::service::contract::{LoadedItem, LoadedPayment, Revision, SettledItem};
 use crate::shop::{LoadResult, NoVerdict, Outcome, ReportedOrder, Verdicts};
@@ -63,7 +63,7 @@ fn facts(status: OrderStatus, item: LoadedItem) -> Result<ReportedOrder, String>
     }
     let payments = item.payment.into_iter().chain(others).map(attempt).collect::<Result<_, _>>()?;
     let guard = Guard { payment_deadline, revision: item.revision };
-    let revision = book::Revision(serde_json::to_string(&guard).unwrap_or_default());
+    let revision = store::Revision(serde_json::to_string(&guard).unwrap_or_default());
     Ok(ReportedOrder {
         status,
         deadline,

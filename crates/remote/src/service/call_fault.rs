@@ -1,4 +1,4 @@
-use book::BookError;
+use store::StoreError;
 
 /// Failure of a call.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -31,7 +31,7 @@ impl CallFault {
     }
 }
 
-impl From<CallFault> for BookError {
+impl From<CallFault> for StoreError {
     fn from(fault: CallFault) -> Self {
         let text = fault.to_string();
         match fault {

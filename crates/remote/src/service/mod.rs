@@ -14,10 +14,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use book::{Actor, BookError, CloseRequest, OverduePage, PageCursor, PageRequest, Payment, PendingOrder, TradeNote};
 use order::OrderId;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
+use store::{Actor, CloseRequest, OverduePage, PageCursor, PageRequest, Payment, PendingOrder, StoreError, TradeNote};
 use time::OffsetDateTime;
 
 pub use self::call_fault::CallFault;
@@ -29,13 +29,13 @@ pub use self::verify::verify;
 use crate::shop::{LoadResult, Settled, Shop, Verdicts};
 
 impl ShopService {
-    async fn settled(&self, items: Vec<Item>) -> Result<Settled, BookError> {
+    async fn settled(&self, items: Vec<Item>) -> Result<Settled, StoreError> {
         let (now, verdicts, fault) = self.settle(items).await?;
         Ok(Settled { now, verdicts, whole: fault.map_or(Ok(()), |fault| Err(fault.into())) })
     }
 
     /// Returns all pending orders that are due within this time, or `None` if the service cannot list them.
-    pub(crate) async fn due_within(&self, time: Duration) -> Result<Option<Vec<PendingOrder>>, BookError> {
+    pub(crate) async fn due_within(&self, time: Duration) -> Result<Option<Vec<PendingOrder>>, StoreError> {
         let before = self.described().await?.clock + time;
         let (mut orders, mut after) = (Vec::new(), None);
         loop {
@@ -57,7 +57,7 @@ impl ShopService {
         before: OffsetDateTime,
         after: Option<&PageCursor>,
         orders_max: usize,
-    ) -> Result<Option<(Vec<Value>, Option<PageCursor>)>, BookError> {
+    ) -> Result<Option<(Vec<Value>, Option<PageCursor>)>, StoreError> {
         let described: Described = self.described().await?;
         if !described.offers(Feature::Overdue) {
             return Ok(None);
@@ -79,15 +79,15 @@ impl ShopService {
 
 #[async_trait]
 impl Shop for ShopService {
-    async fn load(&self, ids: &[OrderId]) -> Result<(OffsetDateTime, Verdicts<LoadResult>), BookError> {
+    async fn load(&self, ids: &[OrderId]) -> Result<(OffsetDateTime, Verdicts<LoadResult>), StoreError> {
         Ok(self.load_orders(ids).await?)
     }
 
-    async fn close(&self, closings: &[CloseRequest], by: &Actor) -> Result<Settled, BookError> {
+    async fn close(&self, closings: &[CloseRequest], by: &Actor) -> Result<Settled, StoreError> {
         self.settled(closings.iter().map(|closing| close_item(closing, by)).collect()).await
     }
 
-    async fn pay(&self, payments: &[Payment], by: &Actor) -> Result<Settled, BookError> {
+    async fn pay(&self, payments: &[Payment], by: &Actor) -> Result<Settled, StoreError> {
         self.settled(payments.iter().map(|payment| pay_item(payment, by)).collect()).await
     }
 
@@ -96,7 +96,7 @@ impl Shop for ShopService {
         payments: &[Payment],
         revivable: &HashSet<OrderId>,
         by: &Actor,
-    ) -> Result<Settled, BookError> {
+    ) -> Result<Settled, StoreError> {
         let revives = !revivable.is_empty() && self.described().await?.offers(Feature::Revive);
         let item = |payment: &Payment| {
             let mut item = pay_item(payment, by);
@@ -130,11 +130,11 @@ impl Shop for ShopService {
         });
     }
 
-    async fn ready(&self) -> Result<OffsetDateTime, BookError> {
+    async fn ready(&self) -> Result<OffsetDateTime, StoreError> {
         Ok(self.described().await?.clock)
     }
 
-    async fn overdue(&self, page: &PageRequest) -> Result<Option<OverduePage>, BookError> {
+    async fn overdue(&self, page: &PageRequest) -> Result<Option<OverduePage>, StoreError> {
         let before = self.described().await?.clock - page.grace;
         let Some((items, next)) = self.page(before, page.after.as_ref(), page.orders_max).await? else {
             return Ok(None);
@@ -143,7 +143,7 @@ impl Shop for ShopService {
     }
 
     /// Requests the orders that are due within a year, which are all that a shop has in practice.
-    async fn pending(&self) -> Result<Option<Vec<PendingOrder>>, BookError> {
+    async fn pending(&self) -> Result<Option<Vec<PendingOrder>>, StoreError> {
         self.due_within(Duration::from_hours(24 * 366)).await
     }
 }

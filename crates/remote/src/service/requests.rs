@@ -1,8 +1,8 @@
 //! Request bodies, divided into parts that the service accepts.
 
-use book::{Actor, CloseRequest, Payment};
 use order::OrderId;
 use serde_json::{Map, Value, json};
+use store::{Actor, CloseRequest, Payment};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 

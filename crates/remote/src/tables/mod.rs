@@ -7,13 +7,13 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use book::{
-    Actor, BookError, CloseRequest, OrderBook as _, OverduePage, PageRequest, Payment, PendingOrder, RemoteOrderTable,
-    RemotePayment, Revision, ServerTime, ShopSearch, registered_gateways,
-};
 use database::Client;
 use mysql::{CloseResult, FoundOrder, LoadedShopOrder, ShopDatabase, ShopError, ShopFault, ShopOrder, TablePart};
 use order::{Deadline, OrderId, OrderStatus, Prepay};
+use store::{
+    Actor, CloseRequest, OrderStore as _, OverduePage, PageRequest, Payment, PendingOrder, RemoteOrderTable,
+    RemotePayment, Revision, ServerTime, ShopSearch, StoreError, registered_gateways,
+};
 use time::OffsetDateTime;
 
 use self::read_ahead::ReadAhead;
@@ -51,13 +51,13 @@ impl ShopTables {
 
 #[async_trait]
 impl Shop for ShopTables {
-    async fn load(&self, ids: &[OrderId]) -> Result<(OffsetDateTime, Verdicts<LoadResult>), BookError> {
-        let (now, mut orders) = self.database.load(ids).await.map_err(book_error)?;
+    async fn load(&self, ids: &[OrderId]) -> Result<(OffsetDateTime, Verdicts<LoadResult>), StoreError> {
+        let (now, mut orders) = self.database.load(ids).await.map_err(store_error)?;
         let skew = now - OffsetDateTime::now_utc();
         if skew.abs() > SKEW_MAX {
             let seconds = skew.whole_seconds();
             let text = format!("the clock of the shop's database differs from this machine's by {seconds} s");
-            return Err(BookError::Misconfigured(text));
+            return Err(StoreError::Misconfigured(text));
         }
         let gateways = registered_gateways(&self.client).await?;
         let gateways: HashSet<String> = gateways.into_iter().map(|gateway| gateway.name).collect();
@@ -81,11 +81,11 @@ impl Shop for ShopTables {
         Ok((now, verdicts))
     }
 
-    async fn close(&self, closings: &[CloseRequest], _: &Actor) -> Result<Settled, BookError> {
+    async fn close(&self, closings: &[CloseRequest], _: &Actor) -> Result<Settled, StoreError> {
         let revision = |closing: &CloseRequest| closing.revision.as_ref().map(|revision| revision.0.clone());
         let orders: Vec<(OrderId, String)> =
             closings.iter().map(|closing| (closing.id.clone(), revision(closing).unwrap_or_default())).collect();
-        let (now, results) = self.database.close(&orders).await.map_err(book_error)?;
+        let (now, results) = self.database.close(&orders).await.map_err(store_error)?;
         self.read_ahead.start_round(ServerTime::from(now));
         let verdict = |result| match result {
             CloseResult::Closed => Ok(Outcome::Done(Some(now))),
@@ -98,7 +98,7 @@ impl Shop for ShopTables {
         Ok(Settled { now, verdicts, whole: Ok(()) })
     }
 
-    async fn pay(&self, payments: &[Payment], by: &Actor) -> Result<Settled, BookError> {
+    async fn pay(&self, payments: &[Payment], by: &Actor) -> Result<Settled, StoreError> {
         self.settle_payments(payments, by).await
     }
 
@@ -129,22 +129,22 @@ impl Shop for ShopTables {
     }
 
     /// Lists the orders of which Overdue has heard. The tables of most shops have no index by which due ones are found.
-    async fn overdue(&self, page: &PageRequest) -> Result<Option<OverduePage>, BookError> {
-        self.table.book().overdue(page).await
+    async fn overdue(&self, page: &PageRequest) -> Result<Option<OverduePage>, StoreError> {
+        self.table.store().overdue(page).await
     }
 
-    async fn pending(&self) -> Result<Option<Vec<PendingOrder>>, BookError> {
+    async fn pending(&self) -> Result<Option<Vec<PendingOrder>>, StoreError> {
         let (mut orders, mut previous) = (Vec::new(), None::<TablePart>);
         while previous.as_ref().is_none_or(|part| !part.is_last()) {
-            let mut part = self.database.waiting_after(previous.as_ref()).await.map_err(book_error)?;
+            let mut part = self.database.waiting_after(previous.as_ref()).await.map_err(store_error)?;
             orders.extend(part.orders.drain(..).map(pending_order));
             previous = Some(part);
         }
         Ok(Some(orders))
     }
 
-    async fn ready(&self) -> Result<OffsetDateTime, BookError> {
-        self.database.ready().await.map_err(book_error)
+    async fn ready(&self) -> Result<OffsetDateTime, StoreError> {
+        self.database.ready().await.map_err(store_error)
     }
 }
 
@@ -181,13 +181,13 @@ pub(crate) fn pending_order(FoundOrder { id, terms }: FoundOrder) -> PendingOrde
     PendingOrder { id, deadline: terms.map_or_else(|| Deadline::at(OffsetDateTime::now_utc()), |terms| terms.deadline) }
 }
 
-pub(crate) fn book_error(error: ShopError) -> BookError {
+pub(crate) fn store_error(error: ShopError) -> StoreError {
     let text = error.to_string();
     match error.fault {
-        ShopFault::Unreachable => BookError::Unavailable(text),
-        ShopFault::Misconfigured => BookError::Misconfigured(text),
-        ShopFault::Busy => BookError::Busy(text),
-        ShopFault::Slow => BookError::Slow(text),
-        ShopFault::Refused => BookError::Refused(text),
+        ShopFault::Unreachable => StoreError::Unavailable(text),
+        ShopFault::Misconfigured => StoreError::Misconfigured(text),
+        ShopFault::Busy => StoreError::Busy(text),
+        ShopFault::Slow => StoreError::Slow(text),
+        ShopFault::Refused => StoreError::Refused(text),
     }
 }

@@ -3,11 +3,11 @@
 
 use std::collections::{HashMap, HashSet};
 
-use book::{Actor, BookError, ItemReply, LoadedOrder, OrderBook as _, Payment};
 use mysql::{LoadedShopOrder, ShopPayment, ShopTrade};
 use order::{OrderId, OrderStatus};
+use store::{Actor, ItemReply, LoadedOrder, OrderStore as _, Payment, StoreError};
 
-use super::{ShopTables, book_error};
+use super::{ShopTables, store_error};
 use crate::shop::{NoVerdict, Outcome, Settled, Shop as _};
 
 /// Facts that Overdue has recorded about an order before its payment.
@@ -49,9 +49,9 @@ impl Recorded {
 
 impl ShopTables {
     /// Has missed payments recorded, and returns how each payment finds its order.
-    pub(super) async fn settle_payments(&self, payments: &[Payment], by: &Actor) -> Result<Settled, BookError> {
+    pub(super) async fn settle_payments(&self, payments: &[Payment], by: &Actor) -> Result<Settled, StoreError> {
         let ids: Vec<OrderId> = payments.iter().map(|payment| payment.id.clone()).collect();
-        let (mut now, mut orders) = self.database.load(&ids).await.map_err(book_error)?;
+        let (mut now, mut orders) = self.database.load(&ids).await.map_err(store_error)?;
         let status = |orders: &HashMap<_, _>, id| match orders.get(id) {
             Some(LoadedShopOrder::Order(order)) => Some(order.status),
             _ => None,
@@ -62,7 +62,7 @@ impl ShopTables {
         if !missed.is_empty() {
             obstacles = self.record_missed(&missed, by).await?;
             let ids: Vec<OrderId> = missed.iter().map(|payment| payment.id.clone()).collect();
-            let again = self.database.load(&ids).await.map_err(book_error)?;
+            let again = self.database.load(&ids).await.map_err(store_error)?;
             now = again.0;
             orders.extend(again.1);
         }
@@ -79,14 +79,14 @@ impl ShopTables {
         Ok(Settled { now, verdicts: payments.iter().map(verdict).collect(), whole: Ok(()) })
     }
 
-    async fn closed_by_overdue(&self, ids: &[OrderId]) -> Result<HashSet<OrderId>, BookError> {
-        let kept = self.table.book().load(ids, None).await?.items.into_iter();
+    async fn closed_by_overdue(&self, ids: &[OrderId]) -> Result<HashSet<OrderId>, StoreError> {
+        let kept = self.table.store().load(ids, None).await?.items.into_iter();
         let is_closed = |reply: &ItemReply<LoadedOrder>| matches!(reply, ItemReply::Done(order) if order.facts.status == OrderStatus::Closed);
         Ok(kept.filter(|(_, reply)| is_closed(reply)).map(|(id, _)| id).collect())
     }
 
     /// Has payments recorded that the shop has missed, as its file says. Returns why some of the orders still wait.
-    async fn record_missed(&self, payments: &[&Payment], by: &Actor) -> Result<HashMap<OrderId, String>, BookError> {
+    async fn record_missed(&self, payments: &[&Payment], by: &Actor) -> Result<HashMap<OrderId, String>, StoreError> {
         let mut obstacles = HashMap::new();
         if let Some(service) = &self.payment_service {
             let payments: Vec<Payment> = payments.iter().map(|payment| (*payment).clone()).collect();

@@ -1,8 +1,8 @@
 use std::sync::Arc;
 
-use book::{BookError, ServerTime, ShopSearch};
 use mysql::ShopDatabase;
 use order::OrderId;
+use store::{ServerTime, ShopSearch, StoreError};
 use time::{Duration, OffsetDateTime};
 use tokio::sync::Mutex;
 
@@ -45,7 +45,7 @@ impl ReadAhead {
         });
     }
 
-    async fn round(&self, shop_time: ServerTime, covered_until: &mut OffsetDateTime) -> Result<(), BookError> {
+    async fn round(&self, shop_time: ServerTime, covered_until: &mut OffsetDateTime) -> Result<(), StoreError> {
         let now = shop_time.now();
         let next = self.orders.due_between(now.max(*covered_until), now + WAIT_MAX, 1).await?;
         let Some(first) = next.first().map(|order| order.deadline.instant()) else { return Ok(()) };

@@ -1,5 +1,5 @@
-use book::{Comparison, Flaw, WatchPeriod};
 use serde::Serialize;
+use store::{Comparison, Flaw, WatchPeriod};
 use time::OffsetDateTime;
 
 use super::pending_orders::PendingOrders;

@@ -8,8 +8,8 @@ mod stock_sample;
 
 use std::time::Duration;
 
-use book::{BookError, Flaw, Mode, WatchPeriod};
 use mysql::ShopDatabase;
+use store::{Flaw, Mode, StoreError, WatchPeriod};
 use time::OffsetDateTime;
 
 pub use self::answers::Report;
@@ -33,12 +33,12 @@ pub struct ReportRequest<'a> {
 /// Makes the report about this watch. It changes nothing; closes in the shop's MySQL are tried and rolled back.
 ///
 /// # Errors
-/// [`BookError`] if Overdue's own database cannot be queried. A shop that cannot be reached is an obstacle.
-pub async fn report(period: WatchPeriod, request: ReportRequest<'_>) -> Result<Report, BookError> {
+/// [`StoreError`] if Overdue's own database cannot be queried. A shop that cannot be reached is an obstacle.
+pub async fn report(period: WatchPeriod, request: ReportRequest<'_>) -> Result<Report, StoreError> {
     let ReportRequest { reader, tables, within, orders_max } = request;
     let end = period.ended_at.unwrap_or_else(OffsetDateTime::now_utc);
     let since = within.filter(|within| *within < end - OffsetDateTime::UNIX_EPOCH).map(|within| end - within);
-    let comparison = book::compare(reader.client(), since, orders_max).await?;
+    let comparison = store::compare(reader.client(), since, orders_max).await?;
     let own_timeout = tables.and_then(ShopDatabase::own_timeout).map(str::to_owned);
     let mut report =
         Report { period, since, pending: None, comparison, stock: None, obstacles: Vec::new(), own_timeout };

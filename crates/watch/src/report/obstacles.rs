@@ -1,6 +1,6 @@
 //! Facts of a report that speak against switching over.
 
-use book::{Comparison, Flaw, KnownTrades, OrderGroup};
+use store::{Comparison, Flaw, KnownTrades, OrderGroup};
 
 use super::answers::Report;
 
@@ -86,7 +86,7 @@ fn of_groups(comparison: &Comparison) -> Vec<Flaw> {
 
 #[cfg(test)]
 mod tests {
-    use book::{Delays, WatchPeriod};
+    use store::{Delays, WatchPeriod};
     use time::OffsetDateTime;
 
     use super::*;

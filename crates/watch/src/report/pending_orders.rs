@@ -1,9 +1,9 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use book::{BookError, CATCH_UP, WatchLog};
 use order::OrderId;
 use serde::Serialize;
+use store::{CATCH_UP, StoreError, WatchLog};
 
 use crate::OrderReader;
 
@@ -33,7 +33,7 @@ const ORDERS_MAX: usize = 4096;
 const SEEN_WITHIN: Duration = Duration::from_mins(5);
 
 /// Lists the pending orders, and compares them with those that the watch has seen.
-pub(super) async fn count(reader: &OrderReader) -> Result<PendingOrders, BookError> {
+pub(super) async fn count(reader: &OrderReader) -> Result<PendingOrders, StoreError> {
     let now = reader.ready().await?.now();
     let listed = reader.pending().await?;
     let in_shop = listed.as_ref().map(|orders| orders.len() as u64);
@@ -44,7 +44,7 @@ pub(super) async fn count(reader: &OrderReader) -> Result<PendingOrders, BookErr
     let mut counts = PendingOrders { in_shop, ..PendingOrders::default() };
     for part in orders.chunks(ORDERS_MAX) {
         let ids: Vec<&OrderId> = part.iter().map(|order| &order.id).collect();
-        let seen: HashMap<String, bool> = book::watched_among(reader.client(), &ids).await?.into_iter().collect();
+        let seen: HashMap<String, bool> = store::watched_among(reader.client(), &ids).await?.into_iter().collect();
         for order in part {
             let (has_timeout, deadline) = (seen.get(order.id.as_str()), order.deadline);
             let is_old = deadline.instant() < now - CATCH_UP;

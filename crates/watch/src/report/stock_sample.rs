@@ -1,7 +1,7 @@
-use book::{BookError, Flaw, SampledItem};
 use database::Client;
 use mysql::{Finding, RowChange, RowChangeKind, ShopDatabase};
 use serde::Serialize;
+use store::{Flaw, SampledItem, StoreError};
 
 use crate::OrderReader;
 
@@ -53,13 +53,13 @@ pub(super) async fn take(
     })
 }
 
-async fn of_postgres(client: &Client, has_pending: bool) -> Result<(StockSample, Vec<Flaw>), BookError> {
+async fn of_postgres(client: &Client, has_pending: bool) -> Result<(StockSample, Vec<Flaw>), StoreError> {
     let (mut changes, mut flaws) = (Vec::new(), Vec::new());
-    let items = book::stock_sample(client, ORDERS_MAX).await?;
+    let items = store::stock_sample(client, ORDERS_MAX).await?;
     if items.is_empty() && !has_pending {
         return Ok((StockSample::NoOrders, flaws));
     }
-    if items.is_empty() && book::has_reserved_stock_without_items(client).await? {
+    if items.is_empty() && store::has_reserved_stock_without_items(client).await? {
         let problem = "is reserved, but no pending order has items, so closes would return none";
         flaws.push(Flaw::new("stock", problem, "fill order_items, or correct its view (docs/own-tables.md)"));
     }
@@ -83,7 +83,7 @@ async fn of_postgres(client: &Client, has_pending: bool) -> Result<(StockSample,
 
 /// Closes some orders as `overdue shop check` does, in transactions that are rolled back.
 async fn of_shop_tables(client: &Client, tables: &ShopDatabase) -> Result<(StockSample, Vec<Flaw>), String> {
-    let gateways = book::registered_gateways(client).await.map_err(|error| error.to_string())?;
+    let gateways = store::registered_gateways(client).await.map_err(|error| error.to_string())?;
     let gateways: Vec<String> = gateways.into_iter().map(|gateway| gateway.name).collect();
     let report = tables.try_closes(&gateways).await.map_err(|error| error.to_string())?;
     let mut changes = Vec::new();

@@ -1,6 +1,6 @@
 use std::collections::{HashSet, VecDeque};
 
-use book::{BookError, ItemReply, Reply};
+use store::{ItemReply, Reply, StoreError};
 
 use super::call_item::CallItem;
 use super::failure_history::CallStart;
@@ -22,7 +22,7 @@ pub(crate) struct BatchParts<'a, T: CallItem, R> {
 /// Item that failed in a call of its own.
 pub(crate) struct Suspect<'a, T> {
     pub(crate) item: &'a T,
-    pub(crate) error: BookError,
+    pub(crate) error: StoreError,
     pub(crate) start: CallStart,
     /// True if other items of the batch had succeeded before the call.
     pub(crate) after_successes: bool,

@@ -1,8 +1,8 @@
 use std::fmt::{Debug, Display};
 use std::hash::Hash;
 
-use book::{CloseRequest, FireRequest, Payment, TimerCommand};
 use order::{OrderId, TimerId};
+use store::{CloseRequest, FireRequest, Payment, TimerCommand};
 
 /// `CallItem` is an argument of a call about many orders or timers. It belongs to one of them.
 pub(crate) trait CallItem {
@@ -10,7 +10,7 @@ pub(crate) trait CallItem {
 
     fn id(&self) -> &Self::Id;
 
-    /// Explains to an operator why the item was refused. `detail` comes from the order book.
+    /// Explains to an operator why the item was refused. `detail` comes from the order store.
     fn refusal(&self, detail: &str) -> String {
         detail.to_owned()
     }

@@ -1,23 +1,23 @@
-//! Past successes and failures of calls, which show whether an order or the order book is at fault.
+//! Past successes and failures of calls, which show whether an order or the order store is at fault.
 
 use std::collections::HashSet;
 use std::hash::Hash;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use book::{BookError, ServerTime};
 use futures_util::future::BoxFuture;
 use moka::sync::Cache;
 use order::OrderId;
+use store::{ServerTime, StoreError};
 
 use super::retry_until::{Interrupted, RetryUntil};
 
 /// `ReadinessCheck` finds out whether a server takes calls at all, whatever order or timer they are about.
 pub(crate) trait ReadinessCheck: Sync {
-    fn ready(&self) -> BoxFuture<'_, Result<ServerTime, BookError>>;
+    fn ready(&self) -> BoxFuture<'_, Result<ServerTime, StoreError>>;
 }
 
-/// `FailureHistory` decides whether the order (or timer) or the order book is at fault when a call fails: if other
+/// `FailureHistory` decides whether the order (or timer) or the order store is at fault when a call fails: if other
 /// orders succeed at the same time, it is the order. The error code cannot decide that, because a trigger may raise any
 /// code. Each kind of call has a history of its own, and copies share it.
 #[derive(Clone)]
@@ -30,7 +30,7 @@ pub(crate) struct FailureHistory<I = OrderId> {
 #[derive(Debug)]
 struct State<I> {
     succeeded_at: Option<Instant>,
-    /// Orders that failed after the last success, at most [`BOOK_FAULT_ORDERS`].
+    /// Orders that failed after the last success, at most [`STORE_FAULT_ORDERS`].
     failed_since: HashSet<I>,
     problem: Option<Problem>,
     /// True if orders are held back because none succeeds.
@@ -67,14 +67,14 @@ pub(crate) enum Fault {
     ProbablyOrder,
     /// Unknown, because too few orders have failed.
     Unknown,
-    /// The order book, because every order fails.
-    Book,
+    /// The order store, because every order fails.
+    Store,
 }
 
-/// Number of orders that must fail, with no success between them, before the order book is at fault. Until then, orders
-/// that fail repeatedly are parked, even if the cause is a fault of the order book that its readiness check cannot
+/// Number of orders that must fail, with no success between them, before the order store is at fault. Until then, orders
+/// that fail repeatedly are parked, even if the cause is a fault of the order store that its readiness check cannot
 /// find.
-pub(crate) const BOOK_FAULT_ORDERS: usize = 8;
+pub(crate) const STORE_FAULT_ORDERS: usize = 8;
 
 /// Number of failures after which an order is probably at fault, provided that few others have failed.
 const ORDER_FAULT_FAILURES: u32 = 3;
@@ -108,7 +108,7 @@ impl<I: Clone + Eq + Hash + Send + Sync + 'static> FailureHistory<I> {
         self.state().is_holding_back.then_some(PAUSE)
     }
 
-    /// Returns the current problem of the order book, if there is one.
+    /// Returns the current problem of the order store, if there is one.
     pub(crate) fn problem(&self) -> Option<Problem> {
         self.state().problem.clone().filter(|problem| problem.last_seen_at.elapsed() < PROBLEM_KEPT_FOR)
     }
@@ -136,7 +136,7 @@ impl<I: Clone + Eq + Hash + Send + Sync + 'static> FailureHistory<I> {
         retry_until: &RetryUntil,
         problem: &str,
     ) -> Result<Option<ServerTime>, Interrupted> {
-        let is_answer = |error: &BookError| matches!(error, BookError::Slow(_) | BookError::Busy(_));
+        let is_answer = |error: &StoreError| matches!(error, StoreError::Slow(_) | StoreError::Busy(_));
         let ready = || async {
             let ready = server.ready().await;
             match &ready {
@@ -178,11 +178,11 @@ impl<I: Clone + Eq + Hash + Send + Sync + 'static> FailureHistory<I> {
         }
         let (succeeded_at, all_fail) = {
             let mut state = self.state();
-            let room = BOOK_FAULT_ORDERS - state.failed_since.len().min(BOOK_FAULT_ORDERS);
+            let room = STORE_FAULT_ORDERS - state.failed_since.len().min(STORE_FAULT_ORDERS);
             let ids = failed.iter().map(|(id, _)| *id);
             let others: Vec<I> = ids.filter(|id| !state.failed_since.contains(*id)).take(room).cloned().collect();
             state.failed_since.extend(others);
-            (state.succeeded_at, state.failed_since.len() >= BOOK_FAULT_ORDERS)
+            (state.succeeded_at, state.failed_since.len() >= STORE_FAULT_ORDERS)
         };
         let faults = failed.iter().map(|(id, start)| {
             let OrderFailures { first_at, count } = self.record_failure(id);
@@ -195,7 +195,7 @@ impl<I: Clone + Eq + Hash + Send + Sync + 'static> FailureHistory<I> {
             } else if !all_fail && !is_outdated && count >= ORDER_FAULT_FAILURES {
                 Fault::ProbablyOrder
             } else if all_fail {
-                Fault::Book
+                Fault::Store
             } else {
                 Fault::Unknown
             }
@@ -254,21 +254,21 @@ mod tests {
     fn the_book_is_at_fault_while_every_order_fails() {
         let history: FailureHistory = FailureHistory::default();
         let many = ids("o", 20);
-        assert!(judge(&history, &many, false).iter().all(|fault| *fault == Fault::Book));
-        assert!(judge(&history, &many, false).iter().all(|fault| *fault == Fault::Book), "still");
+        assert!(judge(&history, &many, false).iter().all(|fault| *fault == Fault::Store));
+        assert!(judge(&history, &many, false).iter().all(|fault| *fault == Fault::Store), "still");
         history.record_success();
         assert!(
             judge(&history, &many, false).iter().all(|fault| *fault == Fault::Order),
             "another order has succeeded since"
         );
-        assert!(judge(&history, &ids("n", 20), false).iter().all(|fault| *fault == Fault::Book), "a new problem");
+        assert!(judge(&history, &ids("n", 20), false).iter().all(|fault| *fault == Fault::Store), "a new problem");
     }
 
     #[test]
     fn a_call_that_began_before_others_succeeded_blames_no_order() {
         let history: FailureHistory = FailureHistory::default();
         let many = ids("o", 20);
-        assert!(judge(&history, &many, false).iter().all(|fault| *fault == Fault::Book));
+        assert!(judge(&history, &many, false).iter().all(|fault| *fault == Fault::Store));
         // The problem is solved while the last calls are in flight.
         let few = &many[..3];
         judge(&history, few, false);
@@ -282,8 +282,8 @@ mod tests {
     fn orders_that_fail_one_by_one_are_counted_together() {
         let history: FailureHistory = FailureHistory::default();
         let faults: Vec<Fault> = ids("o", 9).chunks(1).flat_map(|one| judge(&history, one, false)).collect();
-        assert_eq!(faults[..BOOK_FAULT_ORDERS - 1], [Fault::Unknown; BOOK_FAULT_ORDERS - 1]);
-        assert_eq!(faults[BOOK_FAULT_ORDERS - 1..], [Fault::Book; 2]);
+        assert_eq!(faults[..STORE_FAULT_ORDERS - 1], [Fault::Unknown; STORE_FAULT_ORDERS - 1]);
+        assert_eq!(faults[STORE_FAULT_ORDERS - 1..], [Fault::Store; 2]);
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Makes calls to the order book that survive failures. `retry_until` retries while a server is unavailable,
+//! Makes calls to the order store that survive failures. `retry_until` retries while a server is unavailable,
 //! `isolate_failures` splits a failing batch until the faulty order stands alone, and the `failure_history` decides
 //! whether the order or the database is at fault.
 

@@ -2,10 +2,10 @@ use std::collections::HashSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use book::{CircuitState, CircuitTarget};
 use payment::GatewayFault;
 use prometheus_client::metrics::gauge::Gauge;
 use retry::{Delays, Policy};
+use store::{CircuitState, CircuitTarget};
 use time::OffsetDateTime;
 
 /// `CircuitBreaker` stops calls to a gateway that is unavailable. Each kind of call has one of its own, because a

@@ -2,13 +2,13 @@
 
 use std::time::{Duration, Instant};
 
-use book::{OrderStep, ServerTime};
 use order::{
     CloseOutcome, GatewayAnswer, OrderId, ParkReason, PaymentFacts, Prepay, RetryReason, Step, Trade, TradeState,
     Verdict, next_step,
 };
 use payment::GatewayFault;
 use retry::Policy;
+use store::{OrderStep, ServerTime};
 
 use super::gateway_client::{CallError, CallKind, GatewayClient};
 use super::refund_calls::is_refunded_by_overdue;

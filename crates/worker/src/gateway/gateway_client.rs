@@ -2,11 +2,11 @@ use std::num::NonZeroU32;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use book::{CircuitState, OrderStep, StepLog};
 use governor::{DefaultDirectRateLimiter, Quota, RateLimiter};
 use order::{CloseRules, OrderId};
 use payment::{GatewayFault, PaymentGateway};
 use retry::{Delays, Policy};
+use store::{CircuitState, OrderStep, StepLog};
 use tokio::sync::Semaphore;
 
 use super::circuit_breaker::{CircuitBreaker, QUERY};

@@ -2,8 +2,8 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use book::ServerTime;
 use order::{OrderId, ParkReason, Verdict};
+use store::ServerTime;
 use tokio::task::{JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
 use tracing::Instrument;
@@ -32,7 +32,7 @@ impl<'a> GatewayQueries<'a> {
         Self { gateways, in_flight: JoinSet::new(), unanswered: HashMap::new(), ends_at }
     }
 
-    /// Starts to query the trades of an order. `time` is the order book's.
+    /// Starts to query the trades of an order. `time` is the order store's.
     pub(crate) fn start(&mut self, id: OrderId, queries: Vec<TradeQuery>, time: ServerTime) {
         let gateway = &queries[0].payment.gateway;
         let span = tracing::info_span!(target: trace::TARGET, "ask gateway", order = %id, gateway);
@@ -111,8 +111,8 @@ fn resume_panic(error: JoinError) -> Interrupted {
 
 #[cfg(test)]
 mod tests {
-    use book::ServerTime;
     use order::TradeState;
+    use store::ServerTime;
 
     use super::*;
     use crate::fakes::{FakeGateway, deadline, gateways, id, now, payment_facts};

@@ -2,8 +2,8 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Duration;
 
-use book::{CircuitState, GatewayEntry, RegisteredGateway, StepLog, TablePlace, gateway_of, replaced_gateway};
 use payment::PaymentGateway;
+use store::{CircuitState, GatewayEntry, RegisteredGateway, StepLog, TablePlace, gateway_of, replaced_gateway};
 
 use super::gateway_client::GatewayClient;
 use super::gateway_settings::GatewaySettings;

@@ -1,9 +1,9 @@
 //! Calls about refunds. Their number follows from order and transaction, but earlier versions derived it from the order
 //! alone. Refunds keep the number under which they were requested, and a restored database may have lost some of them.
 
-use book::gateway_of;
 use order::{OrderId, Trade, TradeState};
 use payment::{GatewayFault, Refund, RefundRequest, RefundState, earlier_refund_no, refund_no};
+use store::gateway_of;
 
 use super::gateway_client::{CallError, CallKind, GatewayClient};
 

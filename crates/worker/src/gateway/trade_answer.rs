@@ -1,10 +1,10 @@
 use std::collections::{HashMap, HashSet};
 
-use book::{Payment, TradeFinding, TradeNote, UnmatchedPayment, gateway_of};
 use order::{
-    Deadline, Heard, OrderFacts, OrderId, OrderStatus, ParkReason, PaymentFacts, PaymentState, Receipt, Verdict,
+    Deadline, GatewayReport, OrderFacts, OrderId, OrderStatus, ParkReason, PaymentFacts, PaymentState, Receipt, Verdict,
 };
 use payment::refund_no;
+use store::{Payment, TradeFinding, TradeNote, UnmatchedPayment, gateway_of};
 use time::OffsetDateTime;
 
 /// `TradeQuery` names a trade whose state a gateway is to report, with the facts of its order that the answer depends
@@ -96,8 +96,8 @@ impl TradeAnswer {
     }
 
     /// Returns the answer in the form that [`order::decide`] takes.
-    pub(crate) fn to_heard(&self) -> Heard<'_> {
-        Heard { payment: &self.query.payment, verdict: &self.verdict }
+    pub(crate) fn to_heard(&self) -> GatewayReport<'_> {
+        GatewayReport { payment: &self.query.payment, verdict: &self.verdict }
     }
 
     /// Returns the note to record if the deadline of the order was moved during the query. The trade is closed, or

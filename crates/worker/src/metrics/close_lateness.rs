@@ -2,8 +2,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use book::{LATENESS_BOUNDS_S, Lateness};
 use prometheus_client::metrics::histogram::Histogram;
+use store::{LATENESS_BOUNDS_S, Lateness};
 
 /// Time from the deadline of orders to their close.
 #[derive(Debug, Clone)]

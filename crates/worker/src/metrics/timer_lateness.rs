@@ -2,9 +2,9 @@ use std::collections::HashSet;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use book::LATENESS_BOUNDS_S;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::histogram::Histogram;
+use store::LATENESS_BOUNDS_S;
 
 /// Histograms with a label for the kind of timer.
 pub(super) type HistogramFamily = Family<[(&'static str, String); 1], Histogram, fn() -> Histogram>;

@@ -1,6 +1,6 @@
-use book::{BookError, PaymentOutcome};
 use order::OrderId;
 use payment::GatewayFault;
+use store::{PaymentOutcome, StoreError};
 
 /// Result of a notification that was accepted. The gateway must get a success response, or it sends the notification
 /// again.
@@ -36,9 +36,9 @@ pub enum NotificationError {
     /// due. The gateway must send the notification again.
     #[error("the order of trade {0} is not in the database yet")]
     NotSeenYet(String),
-    /// The order book does not answer. The gateway must send the notification again.
+    /// The order store does not answer. The gateway must send the notification again.
     #[error(transparent)]
-    Book(#[from] BookError),
+    Store(#[from] StoreError),
 }
 
 impl NotificationOutcome {

@@ -1,15 +1,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use book::{
-    Actor, ItemReply, LoadedOrder, OrderStep, PaymentOutcome, RefundProgress, Refunds, Reply, TradeFinding, TradeNote,
-    Trades, UnmatchedPayment, gateway_of,
-};
 use http::HeaderMap;
 use order::{
     GatewayAnswer, OrderId, OrderStatus, PaymentFacts, PaymentState, Step, Trade, TradeState, Verdict, next_step,
 };
 use payment::{Acknowledgement, GatewayFault, Notification, NotifiedTrade, Refund, RefundState};
+use store::{
+    Actor, ItemReply, LoadedOrder, OrderStep, PaymentOutcome, RefundProgress, Refunds, Reply, TradeFinding, TradeNote,
+    Trades, UnmatchedPayment, gateway_of,
+};
 use time::OffsetDateTime;
 
 use super::notification_outcome::{NotificationError, NotificationOutcome};
@@ -17,14 +17,14 @@ use crate::gateway::close_protocol::describe_trade;
 use crate::gateway::gateway_client::{CallKind, GatewayClient};
 use crate::gateway::gateways::Gateways;
 use crate::gateway::trade_answer::payment_of;
-use crate::settle::shared_book::SharedBook;
+use crate::resolve::shared_store::SharedStore;
 
 /// `Notifications` handles the notifications of payment gateways. Payments are recorded in the same way as those that a
 /// worker finds with a query.
 #[derive(Clone)]
 pub struct Notifications {
     gateways: Gateways,
-    book: SharedBook,
+    store: SharedStore,
     trades: Trades,
     refunds: Refunds,
 }
@@ -46,8 +46,8 @@ const FIRST_NOTIFICATION_MAX: Duration = Duration::from_hours(48);
 impl Notifications {
     /// Returns a handler for the notifications of these gateways.
     #[must_use]
-    pub fn new(gateways: Gateways, book: SharedBook, trades: Trades, refunds: Refunds) -> Self {
-        Self { gateways, book, trades, refunds }
+    pub fn new(gateways: Gateways, store: SharedStore, trades: Trades, refunds: Refunds) -> Self {
+        Self { gateways, store, trades, refunds }
     }
 
     /// Verifies the signature of a notification, decrypts it, and records the payment or refund that it reports.
@@ -160,7 +160,7 @@ impl Notifications {
                 problem: problem.to_owned(),
                 went_back: trade.state == TradeState::Refunded || trade.refunded_minor > 0,
             };
-            if !self.book.record_unmatched(&payment).await? {
+            if !self.store.record_unmatched(&payment).await? {
                 return Ok(NotificationOutcome::Nothing);
             }
             tracing::error!(
@@ -186,8 +186,8 @@ impl Notifications {
         match (orders.pop(), orders.pop()) {
             (None, _) => self.credit_unseen_order(client, notified).await,
             (Some(id), None) => {
-                // With the gateway's name the book loads a payment there even if the shop has recorded none.
-                let loaded = self.book.book.load(std::slice::from_ref(&id), Some(gateway)).await?;
+                // With the gateway's name the store loads a payment there even if the shop has recorded none.
+                let loaded = self.store.store.load(std::slice::from_ref(&id), Some(gateway)).await?;
                 self.credit(client, id, loaded, notified).await
             }
             // Only a person can divide the money between several orders.
@@ -208,7 +208,7 @@ impl Notifications {
     ) -> Result<NotificationOutcome, NotificationError> {
         let NotifiedTrade { trade_no, other_no, trade } = notified;
         if let Ok(id) = OrderId::new(other_no.as_ref().unwrap_or(trade_no)) {
-            let loaded = self.book.book.load(std::slice::from_ref(&id), None).await?;
+            let loaded = self.store.store.load(std::slice::from_ref(&id), None).await?;
             let is_this = |payment: &PaymentFacts| payment.gateway == client.name && payment.trade_no == *trade_no;
             let is_paid_order = match loaded.items.get(&id) {
                 Some(ItemReply::Done(loaded)) => loaded.facts.payments.iter().any(is_this),
@@ -276,13 +276,13 @@ impl Notifications {
                     let finding = if is_closed { TradeFinding::Gone } else { TradeFinding::Exists };
                     let (gateway, trade_no) = (gateway.clone(), trade_no.clone());
                     let note = TradeNote { id, gateway, trade_no, finding, exists: true, next_query: None };
-                    self.book.book.record_trade_notes(&[note]).await?;
+                    self.store.store.record_trade_notes(&[note]).await?;
                 }
                 return Ok(NotificationOutcome::Nothing);
             }
         };
         let payment = payment_of(&id, gateway, trade_no, receipt);
-        let mut paid = self.book.book.pay(&[payment], &Actor::on_timeout("notification"), None).await?;
+        let mut paid = self.store.store.pay(&[payment], &Actor::on_timeout("notification"), None).await?;
         match paid.items.remove(&id) {
             Some(ItemReply::Done(outcome)) => {
                 let metrics = self.gateways.metrics();

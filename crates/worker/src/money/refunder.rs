@@ -2,24 +2,24 @@
 
 use std::time::{Duration, Instant};
 
-use book::{BookError, DueRefund, OrderStep, RefundProgress, RefundStep, Refunds};
 use futures_util::future::join_all;
 use payment::{GatewayFault, Refund, RefundRequest, RefundState};
 use retry::Policy;
+use store::{DueRefund, OrderStep, RefundProgress, RefundStep, Refunds, StoreError};
 use tokio_util::sync::CancellationToken;
 
 use crate::gateway::gateway_client::CallError;
 use crate::gateway::gateways::Gateways;
 use crate::gateway::refund_calls::{query_refund, request_refund};
 use crate::metrics::WorkerMetrics;
-use crate::settle::shared_book::SharedBook;
+use crate::resolve::shared_store::SharedStore;
 
 /// `Refunder` requests refunds and follows them. Several processes can do so at the same time, because each refund is
 /// claimed with a lease.
 pub struct Refunder {
     refunds: Refunds,
     /// Orders, which the shop may have marked as paid since.
-    book: SharedBook,
+    store: SharedStore,
     gateways: Gateways,
     metrics: WorkerMetrics,
 }
@@ -43,9 +43,9 @@ const LONG: Duration = Duration::from_hours(7 * 24);
 impl Refunder {
     /// Returns a refunder that starts with [`Refunder::run`].
     #[must_use]
-    pub fn new(refunds: Refunds, book: SharedBook, gateways: Gateways) -> Self {
+    pub fn new(refunds: Refunds, store: SharedStore, gateways: Gateways) -> Self {
         let metrics = gateways.metrics();
-        Self { refunds, book, gateways, metrics }
+        Self { refunds, store, gateways, metrics }
     }
 
     /// Follows refunds until shutdown. Without gateways there is nothing else to do than to wait for that.
@@ -95,7 +95,7 @@ impl Refunder {
         };
         let is_kept = match due.step {
             RefundStep::Request if due.is_late && !due.is_kept => {
-                match self.book.book.is_paid_after_close(&due.order_id).await {
+                match self.store.store.is_paid_after_close(&due.order_id).await {
                     Ok(is_paid) => is_paid,
                     Err(error) => return self.postpone(due, &error).await,
                 }
@@ -122,7 +122,7 @@ impl Refunder {
     }
 
     /// Has a refund wait until the order can be loaded.
-    async fn postpone(&self, due: &DueRefund, error: &BookError) {
+    async fn postpone(&self, due: &DueRefund, error: &StoreError) {
         let problem = Some(format!("the order cannot be loaded: {error}"));
         let wait = self.gateways.settings.unavailable_delay;
         let progress = RefundProgress::Again { step: due.step, attempts: due.attempts, problem, wait };

@@ -3,9 +3,9 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use book::{BookError, ParkedFilter, ParkedRow, ParkedState, ParkedTable};
 use broker::{OutgoingMessage, PublishError, Publisher};
 use order::UnknownKind;
+use store::{ParkedFilter, ParkedRow, ParkedState, ParkedTable, StoreError};
 use tokio_util::sync::CancellationToken;
 
 /// The parked messages that an action handles.
@@ -40,7 +40,7 @@ pub struct RequeueResult {
 pub enum BulkError {
     /// The table of parked messages cannot be used.
     #[error(transparent)]
-    Book(#[from] BookError),
+    Store(#[from] StoreError),
     /// The broker did not accept a message.
     #[error(transparent)]
     Broker(#[from] PublishError),

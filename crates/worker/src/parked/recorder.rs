@@ -1,9 +1,9 @@
 use std::time::{Duration, Instant};
 
-use book::{BookError, ParkRecord, ParkedTable};
 use broker::{Broker, ParkedMessage, ParkedQueue, Publisher};
 use order::TimeoutId;
 use retry::{Delays, Policy};
+use store::{ParkRecord, ParkedTable, StoreError};
 use time::OffsetDateTime;
 use tokio_util::sync::CancellationToken;
 
@@ -138,19 +138,19 @@ impl ParkedRecorder {
     /// Stores all messages at once. If the database refuses that, it stores them one by one, and publishes those that
     /// are refused alone to a queue of their own. If the table accepts no message at all, or another transaction holds
     /// a lock, it fails, and all messages stay in the parked queue.
-    async fn store(&mut self, messages: &[ParkedMessage]) -> Result<(), BookError> {
+    async fn store(&mut self, messages: &[ParkedMessage]) -> Result<(), StoreError> {
         let parkings: Vec<ParkRecord> = messages.iter().map(parking).collect();
         match self.table.add(&parkings).await {
-            Err(BookError::Refused(_) | BookError::Slow(_)) => {}
+            Err(StoreError::Refused(_) | StoreError::Slow(_)) => {}
             result => return result,
         }
         for (message, parking) in messages.iter().zip(parkings) {
             match self.table.add(std::slice::from_ref(&parking)).await {
-                Err(error @ BookError::Refused(_)) => {
+                Err(error @ StoreError::Refused(_)) => {
                     self.table.ready().await?;
                     tracing::error!(%error, "a parked message cannot be stored in the table; it moves to the queue overdue.v1.unreadable");
                     let published = self.publisher.publish_all(&[message.unreadable()]).await;
-                    published.map_err(|error| BookError::Unavailable(error.to_string()))?;
+                    published.map_err(|error| StoreError::Unavailable(error.to_string()))?;
                 }
                 result => result?,
             }

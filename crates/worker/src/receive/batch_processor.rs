@@ -2,9 +2,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use book::ServerTime;
 use broker::{DeliveryTag, TimeoutMessage};
 use order::{Attempts, Deadline, TimeoutId, TimeoutKind};
+use store::ServerTime;
 use time::OffsetDateTime;
 use trace::TraceParent;
 use tracing::Instrument;
@@ -17,7 +17,7 @@ use super::outbox_writer::OutboxWriter;
 use super::sorted_messages::{BufferLimit, SortedMessages};
 use crate::call::retry_until::{Interrupted, RetryUntil};
 use crate::metrics::WorkerMetrics;
-use crate::settle::handler::{Context, Handler};
+use crate::resolve::handler::{Context, Handler};
 
 /// Processes the batches of a pipeline: sorts messages, has due orders settled and publishes the follow-up messages.
 pub(crate) struct BatchProcessor {
@@ -31,7 +31,7 @@ pub(crate) struct BatchProcessor {
     /// Template for the context of each batch.
     pub(crate) context: Context,
     pub(crate) metrics: WorkerMetrics,
-    /// Clock of the order book. `None` means that the order book has not reported its time yet.
+    /// Clock of the order store. `None` means that the order store has not reported its time yet.
     pub(crate) clock: Option<ServerTime>,
 }
 
@@ -77,7 +77,7 @@ impl BatchProcessor {
         let now = self.clock.map_or(OffsetDateTime::UNIX_EPOCH, ServerTime::now);
         let mut sorted = match self.clock {
             Some(_) => SortedMessages::sort(messages, now, limit, buffer),
-            // Without the order book's time, all messages are handled as due. The handler checks each deadline anyway.
+            // Without the order store's time, all messages are handled as due. The handler checks each deadline anyway.
             None => SortedMessages { due: messages, ..SortedMessages::default() },
         };
         forward.add(std::mem::take(&mut sorted.forward));

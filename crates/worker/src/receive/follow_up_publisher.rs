@@ -1,17 +1,17 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use book::{OrderStep, ServerTime, StepLog};
 use broker::{OutgoingMessage, Publisher};
 use order::{Attempts, Deadline, Hop, Lanes, Shard, TimeoutId, TimeoutKind};
 use retry::Policy;
+use store::{OrderStep, ServerTime, StepLog};
 use time::OffsetDateTime;
 use trace::TraceParent;
 
 use super::follow_ups::{FollowUp, ParkedPart};
 use crate::call::retry_until::Interrupted;
 use crate::outcome::RetryTime;
-use crate::settle::handler::Context;
+use crate::resolve::handler::Context;
 
 /// Publishes the follow-up messages of batches through the lanes of one shard.
 pub(crate) struct FollowUpPublisher {

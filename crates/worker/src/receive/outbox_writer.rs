@@ -1,13 +1,13 @@
 use std::time::Duration;
 
-use book::{BookError, EarlyTimeout, ServerTime};
 use broker::TimeoutMessage;
+use store::{EarlyTimeout, ServerTime, StoreError};
 use time::OffsetDateTime;
 use trace::Throttle;
 
 use crate::call::retry_until::{Interrupted, RetryUntil};
 use crate::metrics::WorkerMetrics;
-use crate::settle::shared_book::SharedBook;
+use crate::resolve::shared_store::SharedStore;
 
 /// Puts messages that left their lanes too early back into the outbox, from which the relay publishes them again later.
 ///
@@ -15,7 +15,7 @@ use crate::settle::shared_book::SharedBook;
 /// published them to the same lane again, they would circulate as fast as the servers can. If it held them in memory,
 /// they would use up the prefetch, and punctual messages would wait behind them.
 pub(crate) struct OutboxWriter {
-    book: SharedBook,
+    store: SharedStore,
     metrics: WorkerMetrics,
     warnings: Throttle,
 }
@@ -38,11 +38,11 @@ pub(crate) fn is_early(message: &TimeoutMessage, now: OffsetDateTime) -> bool {
 }
 
 impl OutboxWriter {
-    pub(crate) fn new(book: SharedBook, metrics: WorkerMetrics) -> Self {
-        Self { book, metrics, warnings: Throttle::default() }
+    pub(crate) fn new(store: SharedStore, metrics: WorkerMetrics) -> Self {
+        Self { store, metrics, warnings: Throttle::default() }
     }
 
-    /// Writes the orders of early messages into the outbox and returns the order book's time. `None` means that nothing
+    /// Writes the orders of early messages into the outbox and returns the order store's time. `None` means that nothing
     /// was written, and the messages have to be handled as if they were punctual. The outbox stores no attempts, so
     /// their count starts at zero again.
     pub(crate) async fn put_back(
@@ -53,8 +53,8 @@ impl OutboxWriter {
     ) -> Result<Option<ServerTime>, Interrupted> {
         let rows: Vec<EarlyTimeout> =
             messages.iter().filter_map(|message| outbox_rows(message, now)).flatten().collect();
-        let is_final = |error: &BookError| !matches!(error, BookError::Unavailable(_));
-        let written = retry_until.retry(TROUBLE, is_final, || self.book.book.return_to_outbox(&rows)).await?;
+        let is_final = |error: &StoreError| !matches!(error, StoreError::Unavailable(_));
+        let written = retry_until.retry(TROUBLE, is_final, || self.store.store.return_to_outbox(&rows)).await?;
         let time = written.unwrap_or_else(|error| {
             if let Some(more) = self.warnings.lets_through("cannot") {
                 tracing::error!(%error, more, "{TROUBLE}");

@@ -3,7 +3,7 @@ use std::time::Duration;
 use broker::Publisher;
 use order::COALESCE_WINDOW;
 
-use crate::settle::unknown_orders::UnknownOrders;
+use crate::resolve::unknown_orders::UnknownOrders;
 
 /// Number of a worker's pipelines, and their limits.
 #[derive(Debug, Clone)]
@@ -26,10 +26,10 @@ pub struct PipelineSettings {
     /// Time without a message after which the subscription is renewed. A broker can lose a consumer without notice, for
     /// example if a queue is deleted and declared again while a message is unacknowledged.
     pub renew_idle_after: Duration,
-    /// Handling of orders that are missing from the order book.
+    /// Handling of orders that are missing from the order store.
     pub unknown: UnknownOrders,
     /// Time for which a batch is retried while a server is unavailable. After it the batch returns to the queue, and
-    /// consuming stops until the order book answers. It must be shorter than the 30 minutes after which RabbitMQ takes
+    /// consuming stops until the order store answers. It must be shorter than the 30 minutes after which RabbitMQ takes
     /// an unacknowledged message for lost (<https://www.rabbitmq.com/docs/consumers#acknowledgement-timeout>).
     pub hold_max: Duration,
 }

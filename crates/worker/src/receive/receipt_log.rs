@@ -1,6 +1,6 @@
-use book::{OrderStep, StepLog};
 use broker::TimeoutMessage;
 use order::TimeoutId;
+use store::{OrderStep, StepLog};
 use trace::Throttle;
 
 /// Records received messages in the trail of their orders, and warns of publishers that make orders late.

@@ -1,7 +1,7 @@
 use std::time::Duration;
 
-use book::ServerTime;
 use broker::{Session, SessionEnd, TimeoutMessage};
+use store::ServerTime;
 
 use super::batch_processor::BatchProcessor;
 use super::due_buffer::SessionBuffer;

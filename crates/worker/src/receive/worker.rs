@@ -1,8 +1,8 @@
 use std::sync::Arc;
 
-use book::Actor;
 use broker::{Broker, Publisher};
 use order::{Lanes, Shard, TimeoutKind};
+use store::Actor;
 use tokio::task::{JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
 
@@ -18,16 +18,16 @@ use crate::call::retry_until::RetryUntil;
 use crate::gateway::gateway_queries::GATEWAY_TIME_MAX;
 use crate::gateway::gateways::Gateways;
 use crate::metrics::WorkerMetrics;
-use crate::settle::handler::{Context, Handler};
-use crate::settle::order_source::OrderSource;
-use crate::settle::settler::Settler;
-use crate::settle::shared_book::SharedBook;
-use crate::settle::shared_timers::SharedTimers;
+use crate::resolve::handler::{Context, Handler};
+use crate::resolve::order_source::OrderSource;
+use crate::resolve::resolver::Resolver;
+use crate::resolve::shared_store::SharedStore;
+use crate::resolve::shared_timers::SharedTimers;
 
 /// Consumes the due queues with several pipelines and settles the orders and timers that arrive there.
 pub struct Worker {
     broker: Broker,
-    book: SharedBook,
+    store: SharedStore,
     timers: SharedTimers,
     lanes: Lanes,
     gateways: Gateways,
@@ -55,14 +55,14 @@ impl Worker {
     #[must_use]
     pub fn new(
         broker: Broker,
-        book: SharedBook,
+        store: SharedStore,
         timers: SharedTimers,
         lanes: Lanes,
         gateways: Gateways,
         settings: PipelineSettings,
     ) -> Self {
         let metrics = gateways.metrics();
-        Self { broker, book, timers, lanes, gateways, settings, metrics }
+        Self { broker, store, timers, lanes, gateways, settings, metrics }
     }
 
     /// Returns the worker's metrics, which stay up to date while it runs.
@@ -94,8 +94,8 @@ impl Worker {
     /// Returns all pipelines for one kind of timeout.
     fn pipelines(&self, kind: TimeoutKind, retry_until: &RetryUntil) -> Vec<Pipeline> {
         let (count, handler) = match kind {
-            TimeoutKind::Payment => (self.settings.pipelines, self.settler(OrderSource::PaymentQueue)),
-            TimeoutKind::Gateway => (self.settings.gateway_pipelines, self.settler(OrderSource::GatewayQueue)),
+            TimeoutKind::Payment => (self.settings.pipelines, self.resolver(OrderSource::PaymentQueue)),
+            TimeoutKind::Gateway => (self.settings.gateway_pipelines, self.resolver(OrderSource::GatewayQueue)),
             TimeoutKind::Timer => (self.settings.timer_pipelines, Arc::new(self.timers.clone()) as _),
         };
         if count == 0 {
@@ -119,8 +119,8 @@ impl Worker {
         own.chain(foreign).collect()
     }
 
-    fn settler(&self, source: OrderSource) -> Arc<dyn Handler> {
-        Arc::new(Settler::new(&self.book, &self.gateways, source, self.settings.unknown))
+    fn resolver(&self, source: OrderSource) -> Arc<dyn Handler> {
+        Arc::new(Resolver::new(&self.store, &self.gateways, source, self.settings.unknown))
     }
 
     fn processor(
@@ -136,7 +136,7 @@ impl Worker {
             kind,
             handler,
             publisher: FollowUpPublisher::new(publisher, self.lanes.clone(), shard, self.gateways.step_log()),
-            outbox: OutboxWriter::new(self.book.clone(), self.metrics.clone()),
+            outbox: OutboxWriter::new(self.store.clone(), self.metrics.clone()),
             buffer,
             limits: self.limits(kind),
             context: Context {

@@ -4,23 +4,23 @@
 mod search;
 mod sender;
 
-use book::Reminders;
 use order::ReminderTimes;
+use store::Reminders;
 use tokio_util::sync::CancellationToken;
 
 use self::sender::ReminderSender;
 use crate::gateway::gateways::Gateways;
-use crate::settle::shared_book::SharedBook;
+use crate::resolve::shared_store::SharedStore;
 
 /// Publishes `order.expiring` until shutdown. `times` apply to orders that have none of their own.
 pub async fn send_reminders(
     reminders: Reminders,
     times: ReminderTimes,
-    book: SharedBook,
+    store: SharedStore,
     gateways: Gateways,
     shutdown: CancellationToken,
 ) {
-    let sender = ReminderSender { reminders: reminders.clone(), book, gateways };
+    let sender = ReminderSender { reminders: reminders.clone(), store, gateways };
     let work =
         async { tokio::join!(search::ahead(&reminders, &times), search::behind(&reminders, &times), sender.run()) };
     shutdown.run_until_cancelled(Box::pin(work)).await;

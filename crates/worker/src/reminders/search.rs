@@ -1,7 +1,7 @@
 use std::time::{Duration, Instant};
 
-use book::{BookError, ReminderSearch, Reminders};
 use order::ReminderTimes;
+use store::{ReminderSearch, Reminders, StoreError};
 use trace::Throttle;
 
 /// Time between two steps of the search that runs ahead.
@@ -49,7 +49,7 @@ fn searches(times: &ReminderTimes) -> Vec<ReminderSearch> {
     times.seconds().iter().copied().map(ReminderSearch::new).collect()
 }
 
-async fn find(reminders: &Reminders, searches: &mut [ReminderSearch]) -> Result<(), BookError> {
+async fn find(reminders: &Reminders, searches: &mut [ReminderSearch]) -> Result<(), StoreError> {
     // By a wrong clock, a search would skip orders, and reminders that were sent could be forgotten.
     reminders.next_attempt_in().await?;
     for search in searches {
@@ -58,7 +58,7 @@ async fn find(reminders: &Reminders, searches: &mut [ReminderSearch]) -> Result<
     Ok(())
 }
 
-fn warn(found: Result<(), BookError>, warnings: &Throttle) {
+fn warn(found: Result<(), StoreError>, warnings: &Throttle) {
     if let Err(error) = found
         && let Some(more) = warnings.lets_through("search")
     {

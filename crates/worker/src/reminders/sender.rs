@@ -1,19 +1,19 @@
 use std::time::Duration;
 
-use book::{BookError, DueReminder, ItemReply, LoadedOrder, ReminderAction, Reminders, load_apart};
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use order::{OrderId, OrderStatus, PaymentFacts, PaymentState, Prepay, TradeState};
+use store::{DueReminder, ItemReply, LoadedOrder, ReminderAction, Reminders, StoreError, load_apart};
 use tokio::time::Instant;
 use trace::Throttle;
 
 use crate::gateway::close_protocol::query_trade;
 use crate::gateway::gateways::Gateways;
-use crate::settle::shared_book::SharedBook;
+use crate::resolve::shared_store::SharedStore;
 
 /// `ReminderSender` publishes due reminders of orders that are neither paid nor being paid.
 pub(super) struct ReminderSender {
     pub(super) reminders: Reminders,
-    pub(super) book: SharedBook,
+    pub(super) store: SharedStore,
     pub(super) gateways: Gateways,
 }
 
@@ -45,7 +45,7 @@ impl ReminderSender {
     }
 
     /// Handles one batch, if any reminder is due. Returns the pause until the next.
-    async fn send_due(&self) -> Result<Duration, BookError> {
+    async fn send_due(&self) -> Result<Duration, StoreError> {
         match self.reminders.next_attempt_in().await? {
             Some(Duration::ZERO) => {}
             wait => return Ok(wait.unwrap_or(PAUSE_MAX).clamp(PAUSE_MIN, PAUSE_MAX)),
@@ -55,7 +55,7 @@ impl ReminderSender {
         let mut ids: Vec<OrderId> = due.iter().map(|reminder| reminder.id.clone()).collect();
         ids.sort_unstable();
         ids.dedup();
-        let loaded = match load_apart(&*self.book.book, &ids).await {
+        let loaded = match load_apart(&*self.store.store, &ids).await {
             Ok(loaded) => loaded,
             Err(error) => {
                 self.record(&due.iter().map(|reminder| (reminder, ReminderAction::Retry)).collect::<Vec<_>>()).await?;
@@ -78,7 +78,7 @@ impl ReminderSender {
         Ok(PAUSE_MIN.saturating_sub(begun.elapsed()))
     }
 
-    async fn record(&self, results: &[(&DueReminder, ReminderAction)]) -> Result<(), BookError> {
+    async fn record(&self, results: &[(&DueReminder, ReminderAction)]) -> Result<(), StoreError> {
         if !results.is_empty() {
             self.gateways.metrics().reminders.inc_by(self.reminders.record(results).await?);
         }

@@ -9,14 +9,14 @@ use super::incomplete_round::SERVER_WAIT_MAX;
 use crate::call::retry_until::Interrupted;
 use crate::gateway::gateway_queries::GATEWAY_TIME_MAX;
 use crate::outcome::Outcome;
-use crate::settle::handler::{Context, Handler};
-use crate::settle::settler::Settler;
-use crate::settle::shared_book::SharedBook;
+use crate::resolve::handler::{Context, Handler};
+use crate::resolve::resolver::Resolver;
+use crate::resolve::shared_store::SharedStore;
 
 /// `GatewaySweep` settles orders whose gateways must be queried. It runs beside the rounds, so that a slow gateway
 /// delays no other order.
 pub(crate) struct GatewaySweep {
-    settler: Arc<Settler>,
+    resolver: Arc<Resolver>,
     context: Context,
     pub(super) overdue: Option<Settling>,
     /// Orders that have ended with an open payment. They may be many, and no customer waits for them.
@@ -34,8 +34,8 @@ const ENDED_ORDERS_MAX: usize = 1024;
 const ENDED_LOADS_MAX: usize = 100;
 
 impl GatewaySweep {
-    pub(crate) fn new(settler: Settler, context: Context) -> Self {
-        Self { settler: Arc::new(settler), context, overdue: None, ended: None }
+    pub(crate) fn new(resolver: Resolver, context: Context) -> Self {
+        Self { resolver: Arc::new(resolver), context, overdue: None, ended: None }
     }
 
     /// Starts to settle these orders, unless earlier ones are in progress. A later round finds them again.
@@ -43,32 +43,32 @@ impl GatewaySweep {
         if ids.is_empty() || self.overdue.is_some() {
             return;
         }
-        let (settler, context) = (Arc::clone(&self.settler), self.context.clone());
+        let (resolver, context) = (Arc::clone(&self.resolver), self.context.clone());
         self.overdue = Some(tokio::spawn(async move {
             let mut outcomes = HashMap::new();
-            let _ = settle_batches(&settler, &ids, &context, &mut outcomes).await;
+            let _ = settle_batches(&resolver, &ids, &context, &mut outcomes).await;
             outcomes
         }));
     }
 
     /// Starts to query the open payments of ended orders that are due for it, unless that is in progress. Loading these
     /// orders postpones their next query, so none are loaded while no gateway is available.
-    pub(crate) fn settle_ended(&mut self, book: &SharedBook) {
-        if self.ended.is_some() || self.settler.pause_needed().is_some() {
+    pub(crate) fn settle_ended(&mut self, store: &SharedStore) {
+        if self.ended.is_some() || self.resolver.pause_needed().is_some() {
             return;
         }
-        let (settler, context, book) = (Arc::clone(&self.settler), self.context.clone(), book.clone());
+        let (resolver, context, store) = (Arc::clone(&self.resolver), self.context.clone(), store.clone());
         self.ended = Some(tokio::spawn(async move {
             let mut outcomes = HashMap::new();
             for _ in 0..ENDED_LOADS_MAX {
-                if settler.pause_needed().is_some() {
+                if resolver.pause_needed().is_some() {
                     break;
                 }
                 let retry_until = context.retry_until.within(SERVER_WAIT_MAX);
-                let load = || book.book.ended_with_open_payments(ENDED_ORDERS_MAX);
+                let load = || store.store.ended_with_open_payments(ENDED_ORDERS_MAX);
                 let loaded = retry_until.retry("payments of ended orders cannot be looked up", |_| false, load).await;
                 let ids = loaded.ok().and_then(Result::ok).unwrap_or_default();
-                if ids.is_empty() || settle_batches(&settler, &ids, &context, &mut outcomes).await.is_err() {
+                if ids.is_empty() || settle_batches(&resolver, &ids, &context, &mut outcomes).await.is_err() {
                     break;
                 }
             }
@@ -89,25 +89,25 @@ impl GatewaySweep {
 }
 
 async fn settle_batches(
-    settler: &Settler,
+    resolver: &Resolver,
     ids: &[OrderId],
     context: &Context,
     outcomes: &mut HashMap<OrderId, Outcome>,
 ) -> Result<(), Interrupted> {
     for batch in ids.chunks(BATCH_ORDERS) {
-        outcomes.extend(settle(settler, batch.to_vec(), context, GATEWAY_TIME_MAX + SERVER_WAIT_MAX).await?);
+        outcomes.extend(settle(resolver, batch.to_vec(), context, GATEWAY_TIME_MAX + SERVER_WAIT_MAX).await?);
     }
     Ok(())
 }
 
 /// Settles these orders, and waits for a server that is unavailable for `wait_max` at most.
 pub(crate) async fn settle(
-    settler: &Settler,
+    resolver: &Resolver,
     ids: Vec<OrderId>,
     context: &Context,
     wait_max: Duration,
 ) -> Result<HashMap<OrderId, Outcome>, Interrupted> {
     let context = Context { retry_until: context.retry_until.within(wait_max), ..context.clone() };
     let due: BTreeMap<OrderId, Attempts> = ids.into_iter().map(|id| (id, Attempts::default())).collect();
-    Ok(settler.settle(&due, &context).await?.outcomes)
+    Ok(resolver.settle(&due, &context).await?.outcomes)
 }

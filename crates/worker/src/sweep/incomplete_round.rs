@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use book::BookError;
+use store::StoreError;
 
 use crate::call::retry_until::Interrupted;
 
@@ -10,8 +10,8 @@ pub(crate) enum IncompleteRound {
     /// The program stops, or a server was unavailable for too long.
     Interrupted,
     /// Another process may run the sweep, because this one has lost the lock, or its clock differs from the database's.
-    LockLost(BookError),
-    /// The order book cannot list overdue orders.
+    LockLost(StoreError),
+    /// The order store cannot list overdue orders.
     NoPages,
 }
 

@@ -7,8 +7,8 @@ pub(crate) mod sweep_back_off;
 pub(crate) mod sweep_settings;
 pub(crate) mod timer_sweep;
 
-use book::SweepLock;
 use database::Client;
+use store::SweepLock;
 use tokio_util::sync::CancellationToken;
 use trace::Throttle;
 
@@ -18,8 +18,8 @@ use self::sweep_settings::SweepSettings;
 use self::timer_sweep::TimerSweep;
 use crate::gateway::gateways::Gateways;
 use crate::metrics::WorkerMetrics;
-use crate::settle::shared_book::SharedBook;
-use crate::settle::shared_timers::SharedTimers;
+use crate::resolve::shared_store::SharedStore;
+use crate::resolve::shared_timers::SharedTimers;
 
 /// `Sweep` closes overdue orders and fires timers whose message never arrived. One process at a time does so, as the
 /// leader. The sweep needs no broker.
@@ -42,7 +42,7 @@ impl Sweep {
     /// Returns a sweep that starts with [`Sweep::run`]. Processes compete for the lead in the database of `client`.
     #[must_use]
     pub fn new(
-        book: SharedBook,
+        store: SharedStore,
         timers: SharedTimers,
         client: Client,
         gateways: &Gateways,
@@ -50,7 +50,7 @@ impl Sweep {
         shutdown: CancellationToken,
     ) -> Self {
         let metrics = gateways.metrics();
-        let orders = OrderSweep::new(book, gateways, shutdown.clone());
+        let orders = OrderSweep::new(store, gateways, shutdown.clone());
         let timers = TimerSweep::new(timers, settings.keep_timers, metrics.clone(), shutdown.clone());
         Self { client, orders, timers, settings, metrics, warnings: Throttle::default(), shutdown }
     }
@@ -98,7 +98,7 @@ impl Sweep {
         let (orders, timers) = tokio::join!(orders, timers);
         if matches!(orders, Err(IncompleteRound::NoPages)) {
             if self.warnings.lets_through("no pages").is_some() {
-                tracing::warn!("the sweep skips orders, because this order book cannot list overdue ones");
+                tracing::warn!("the sweep skips orders, because this order store cannot list overdue ones");
             }
             return timers;
         }

@@ -1,8 +1,8 @@
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
-use book::{Actor, BookError, OverduePage, PageRequest};
 use order::OrderId;
+use store::{Actor, OverduePage, PageRequest, StoreError};
 use tokio_util::sync::CancellationToken;
 
 use super::gateway_sweep::{GatewaySweep, settle};
@@ -13,39 +13,39 @@ use crate::gateway::gateway_queries::GATEWAY_TIME_MAX;
 use crate::gateway::gateways::Gateways;
 use crate::metrics::WorkerMetrics;
 use crate::outcome::Outcome;
-use crate::settle::handler::Context;
-use crate::settle::order_source::OrderSource;
-use crate::settle::settler::Settler;
-use crate::settle::shared_book::SharedBook;
-use crate::settle::unknown_orders::UnknownOrders;
+use crate::resolve::handler::Context;
+use crate::resolve::order_source::OrderSource;
+use crate::resolve::resolver::Resolver;
+use crate::resolve::shared_store::SharedStore;
+use crate::resolve::unknown_orders::UnknownOrders;
 
 /// `OrderSweep` settles orders that are past their deadline, in rounds over all of them.
 pub(crate) struct OrderSweep {
-    book: SharedBook,
-    /// Settler for orders without a payment at a gateway. The others are handed over to `gateways`.
-    settler: Settler,
+    store: SharedStore,
+    /// Resolver for orders without a payment at a gateway. The others are handed over to `gateways`.
+    resolver: Resolver,
     gateways: GatewaySweep,
     context: Context,
     metrics: WorkerMetrics,
     back_off: SweepBackOff,
-    /// Maximum time during which a page of orders waits for the order book: to load the page, and to settle it.
+    /// Maximum time during which a page of orders waits for the order store: to load the page, and to settle it.
     page_wait_max: Duration,
     /// Maximum number of orders that a round hands over to `gateways`. The next rounds find the others.
     gateway_orders_max: usize,
 }
 
 impl OrderSweep {
-    pub(crate) fn new(book: SharedBook, gateways: &Gateways, shutdown: CancellationToken) -> Self {
+    pub(crate) fn new(store: SharedStore, gateways: &Gateways, shutdown: CancellationToken) -> Self {
         let metrics = gateways.metrics();
-        let settler = |source| Settler::new(&book, gateways, source, UnknownOrders::default());
+        let resolver = |source| Resolver::new(&store, gateways, source, UnknownOrders::default());
         let retry_until = RetryUntil::until_shutdown(shutdown, metrics.waits.clone());
         let (by, gateway_time_max) = (Actor::on_timeout("sweep"), GATEWAY_TIME_MAX);
         let context = Context { by, trace: None, retry_until, gateway_time_max };
         Self {
-            settler: settler(OrderSource::Sweep),
-            gateways: GatewaySweep::new(settler(OrderSource::SweepGateway), context.clone()),
+            resolver: resolver(OrderSource::Sweep),
+            gateways: GatewaySweep::new(resolver(OrderSource::SweepGateway), context.clone()),
             context,
-            book,
+            store,
             metrics,
             back_off: SweepBackOff::default(),
             page_wait_max: SERVER_WAIT_MAX,
@@ -56,7 +56,7 @@ impl OrderSweep {
 
     /// Settles all orders whose deadline passed longer ago than `grace`. Before each page, `check_lock` makes sure that
     /// no other process runs the sweep.
-    pub(crate) async fn run_round<F: Future<Output = Result<(), BookError>>>(
+    pub(crate) async fn run_round<F: Future<Output = Result<(), StoreError>>>(
         &mut self,
         grace: Duration,
         orders_max: usize,
@@ -88,26 +88,26 @@ impl OrderSweep {
         if !matches!(pages, Err(IncompleteRound::Interrupted)) {
             self.back_off.remove_others();
         } else if !self.can_go_on().await {
-            // Loading ended orders postpones their next check, so they are not loaded while the order book is
+            // Loading ended orders postpones their next check, so they are not loaded while the order store is
             // unavailable.
             return pages;
         }
         self.gateways.settle_overdue(at_gateway);
-        self.gateways.settle_ended(&self.book);
+        self.gateways.settle_ended(&self.store);
         self.report_delayed();
         pages
     }
 
     async fn load_page(&self, request: &PageRequest) -> Result<OverduePage, IncompleteRound> {
         let retry_until = self.context.retry_until.within(self.page_wait_max);
-        let load = || self.book.book.overdue(request);
+        let load = || self.store.store.overdue(request);
         match retry_until.retry("overdue orders cannot be looked up", |_| false, load).await? {
             Ok(Some(page)) => Ok(page),
             _ => Err(IncompleteRound::NoPages),
         }
     }
 
-    /// Settles the orders of a page that are not delayed. If only these orders keep the order book from answering, they
+    /// Settles the orders of a page that are not delayed. If only these orders keep the order store from answering, they
     /// are delayed, and the next page gets half the time, so that a round without any success ends soon and leaves time
     /// for timers.
     async fn settle_page(
@@ -117,7 +117,7 @@ impl OrderSweep {
     ) -> Result<HashMap<OrderId, Outcome>, Interrupted> {
         let now = Instant::now();
         let due: Vec<OrderId> = ids.iter().filter(|id| self.back_off.is_due(id, now)).cloned().collect();
-        match settle(&self.settler, due.clone(), &self.context, *wait_max).await {
+        match settle(&self.resolver, due.clone(), &self.context, *wait_max).await {
             Err(Interrupted) if self.can_go_on().await => {
                 *wait_max /= 2;
                 let now = Instant::now();
@@ -128,9 +128,9 @@ impl OrderSweep {
         }
     }
 
-    /// Returns true after an interruption if the order book answers and the program does not stop.
+    /// Returns true after an interruption if the order store answers and the program does not stop.
     async fn can_go_on(&self) -> bool {
-        !self.context.retry_until.shutdown().is_cancelled() && self.book.book.ready().await.is_ok()
+        !self.context.retry_until.shutdown().is_cancelled() && self.store.store.ready().await.is_ok()
     }
 
     /// Counts the orders that were settled, and delays those that were not.
@@ -154,9 +154,9 @@ impl OrderSweep {
         if settled.is_empty() {
             return;
         }
-        // If the order book cannot report which deadlines were moved into the past, every order counts as one whose
+        // If the order store cannot report which deadlines were moved into the past, every order counts as one whose
         // message was lost. So does an order whose message waits in a lane for a retry.
-        let backdated = self.book.book.backdated(&settled).await.unwrap_or_default();
+        let backdated = self.store.store.backdated(&settled).await.unwrap_or_default();
         let (moved, rescued) = (backdated.len() as u64, settled.len().saturating_sub(backdated.len()) as u64);
         self.metrics.rescued.inc_by(rescued);
         self.metrics.moved.inc_by(moved);

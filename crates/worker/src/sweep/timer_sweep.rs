@@ -1,8 +1,8 @@
 use std::collections::{BTreeMap, HashMap};
 use std::time::{Duration, Instant};
 
-use book::{BookError, PageRequest};
 use order::{Attempts, TimerId};
+use store::{PageRequest, StoreError};
 use tokio_util::sync::CancellationToken;
 
 use super::incomplete_round::{IncompleteRound, SERVER_WAIT_MAX};
@@ -10,7 +10,7 @@ use super::sweep_back_off::SweepBackOff;
 use crate::call::retry_until::RetryUntil;
 use crate::metrics::WorkerMetrics;
 use crate::outcome::Outcome;
-use crate::settle::shared_timers::SharedTimers;
+use crate::resolve::shared_timers::SharedTimers;
 
 /// `TimerSweep` fires timers that are past their time, in rounds over all of them, and deletes old ones.
 pub(crate) struct TimerSweep {
@@ -39,7 +39,7 @@ impl TimerSweep {
 
     /// Fires all timers that fell due longer ago than `grace`, and deletes old ones. Before each page, `check_lock`
     /// makes sure that no other process runs the sweep.
-    pub(crate) async fn run_round<F: Future<Output = Result<(), BookError>>>(
+    pub(crate) async fn run_round<F: Future<Output = Result<(), StoreError>>>(
         &mut self,
         grace: Duration,
         timers_max: usize,
@@ -97,14 +97,14 @@ impl TimerSweep {
         }
     }
 
-    async fn delete_ended<F: Future<Output = Result<(), BookError>>>(
+    async fn delete_ended<F: Future<Output = Result<(), StoreError>>>(
         &self,
         check_lock: impl Fn() -> F,
     ) -> Result<(), IncompleteRound> {
         for _ in 0..DELETED_TIMERS_MAX / DELETE_BATCH_TIMERS {
             let retry_until = self.retry_until.within(SERVER_WAIT_MAX);
             let delete = || self.timers.timers.delete_ended(self.keep_ended, DELETE_BATCH_TIMERS);
-            let is_answer = |error: &BookError| !matches!(error, BookError::Unavailable(_));
+            let is_answer = |error: &StoreError| !matches!(error, StoreError::Unavailable(_));
             match retry_until.retry("old timers cannot be deleted", is_answer, delete).await? {
                 Ok(DELETE_BATCH_TIMERS) => check_lock().await.map_err(IncompleteRound::LockLost)?,
                 Ok(_) => break,

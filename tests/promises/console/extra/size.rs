@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use book::{OperatorActions, OrderBook, ParkedTable, PostgresBook, Processes, StoppedEndpoints};
 use database::Purpose;
+use store::{OperatorActions, OrderStore, ParkedTable, PostgresStore, Processes, StoppedEndpoints};
 use tests::{World, read_by};
 
 use super::browser::all;
@@ -98,12 +98,12 @@ async fn no_page_counts_to_the_end_or_reads_a_table_as_a_whole() {
     let parked = ParkedTable::new(client.clone());
     let (rows, entries) = read_by(&world, &client, "parked", parked.groups_up_to(1_000)).await;
     assert!(rows == 0 && (5_000..6_000).contains(&entries), "five reasons, each to its bound: {entries}");
-    let (rows, entries) = read_by(&world, &client, "orders", book::overview(&client)).await;
+    let (rows, entries) = read_by(&world, &client, "orders", store::overview(&client)).await;
     assert!(rows == 0 && (10_001..30_100).contains(&entries), "three counts, each to its bound: {entries}");
     // What the sweep asks gateways about is found by its time. These are all in the future.
     let settle = world.client(1, Purpose::Settle);
-    let book = PostgresBook::new(settle.clone());
-    let (rows, entries) = read_by(&world, &settle, "payments", book.ended_with_open_payments(100)).await;
+    let store = PostgresStore::new(settle.clone());
+    let (rows, entries) = read_by(&world, &settle, "payments", store.ended_with_open_payments(100)).await;
     assert!(rows == 0 && entries < 100, "{rows} {entries}");
     // What is too old of the trail is found by its age, and the rest is not read for it.
     let old = "select count(*) from order_trail where at < now() - interval '7 days'";
@@ -115,7 +115,7 @@ async fn no_page_counts_to_the_end_or_reads_a_table_as_a_whole() {
     read_by(&world, &settle, "order_trail", count).await;
     let mut may_be_more = true;
     while may_be_more {
-        let tidy = async { may_be_more = book::delete_old_steps(&settle).await.unwrap() };
+        let tidy = async { may_be_more = store::delete_old_steps(&settle).await.unwrap() };
         let (rows, entries) = read_by(&world, &settle, "order_trail", tidy).await;
         // Those that are deleted, twice, and once more those that were deleted just before.
         assert!(rows == 0 && entries <= 30_100, "{rows} {entries}");
@@ -134,7 +134,7 @@ async fn snapshot(world: &World) {
     for _ in 0..20 {
         let begun = Instant::now();
         let mut ends = Vec::new();
-        book::overview(&client).await.unwrap();
+        store::overview(&client).await.unwrap();
         ends.push(("overview", begun.elapsed()));
         processes.all().await.unwrap();
         ends.push(("processes", begun.elapsed()));
@@ -142,7 +142,7 @@ async fn snapshot(world: &World) {
         ends.push(("minutes", begun.elapsed()));
         parked.groups_up_to(1_000).await.unwrap();
         ends.push(("groups", begun.elapsed()));
-        book::registered_gateways(&client).await.unwrap();
+        store::registered_gateways(&client).await.unwrap();
         StoppedEndpoints::new(client.clone()).all().await.unwrap();
         OperatorActions::new(client.clone()).under_way(50).await.unwrap();
         ends.push(("others", begun.elapsed()));

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use book::Count;
+use store::Count;
 
 use crate::format::{count, duration_in, group_size, number, rate, short_number};
 use crate::layout::Layout;

@@ -1,8 +1,8 @@
 use std::time::Duration;
 
 use askama::Template;
-use book::{CircuitState, CircuitTarget, Count, ParkedGroup};
 use broker::QueueState;
+use store::{CircuitState, CircuitTarget, Count, ParkedGroup};
 
 use super::drawing::{self, PlacedCard};
 use super::line_breaks::width_of;

@@ -1,4 +1,4 @@
-use book::{ActionRow, ParkedEntry};
+use store::{ActionRow, ParkedEntry};
 use time::OffsetDateTime;
 
 use super::records::OrderRecords;

@@ -1,9 +1,9 @@
 use std::fmt::Display;
 
-use book::{ActionRow, OperatorActions, OrderStepRow, ParkedEntry, ParkedTable, RefundRecord, Refunds};
 use order::OrderId;
 use outbox::{Timer, TimerFilter};
 use shop::{OrderError, OrderView, TimelineEntry};
+use store::{ActionRow, OperatorActions, OrderStepRow, ParkedEntry, ParkedTable, RefundRecord, Refunds};
 
 use crate::console::Console;
 
@@ -48,11 +48,11 @@ pub(super) async fn load(console: &Console, id: &str) -> Result<OrderRecords, St
         order: view,
         timeline,
         timers,
-        steps: book::order_steps(client, id, STEPS_MAX).await.map_err(text)?,
+        steps: store::order_steps(client, id, STEPS_MAX).await.map_err(text)?,
         actions: OperatorActions::new(client.clone()).about(id, ROWS_MAX).await.map_err(text)?,
         parked: ParkedTable::new(client.clone()).of_order(id, ROWS_MAX).await.map_err(text)?,
         refunds: Refunds::new(client.clone()).of_order(id).await.map_err(text)?,
-        in_outbox: book::waiting_in_outbox(client, id).await.map_err(text)?,
+        in_outbox: store::waiting_in_outbox(client, id).await.map_err(text)?,
     })
 }
 

@@ -3,7 +3,7 @@ use std::sync::Arc;
 use askama::Template;
 use axum::extract::{Extension, State};
 use axum::response::Response;
-use book::{ParkedState, ParkedTable};
+use store::{ParkedState, ParkedTable};
 use worker::ParkedSelection;
 
 use super::selection::{back_path, selected_messages};

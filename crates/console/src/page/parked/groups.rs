@@ -3,7 +3,7 @@ use std::sync::Arc;
 use askama::Template;
 use axum::extract::{Extension, State};
 use axum::response::Response;
-use book::ParkedGroup;
+use store::ParkedGroup;
 use time::OffsetDateTime;
 
 use crate::console::Console;

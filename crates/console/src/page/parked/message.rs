@@ -3,8 +3,8 @@ use std::sync::Arc;
 use askama::Template;
 use axum::extract::{Extension, Path, State};
 use axum::response::Response;
-use book::{ParkedRow, ParkedTable};
 use serde_json::{Map, Value};
+use store::{ParkedRow, ParkedTable};
 use time::OffsetDateTime;
 
 use crate::console::Console;

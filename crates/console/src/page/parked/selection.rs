@@ -1,6 +1,6 @@
 //! Selection of parked messages, as the confirmation page and the actions read it from their parameters.
 
-use book::ParkedFilter;
+use store::ParkedFilter;
 use worker::ParkedSelection;
 
 use crate::parameters::Parameters;

@@ -1,9 +1,9 @@
 //! Changes of the registered gateways. They must leave every trade that a customer can still pay at the account where it
 //! began.
 
-use book::{Mode, OpenTrades, Processes, RegisteredGateway};
 use clap::ValueEnum;
 use database::Client;
+use store::{Mode, OpenTrades, Processes, RegisteredGateway};
 
 use crate::failure::Failure;
 use crate::output::print;
@@ -24,7 +24,7 @@ pub(crate) struct Trades {
 
 /// Parses the name of a gateway or of a replaced account.
 pub(super) fn registered_name(text: &str) -> Result<String, String> {
-    if book::gateway_of(text) != text {
+    if store::gateway_of(text) != text {
         return Ok(text.to_owned());
     }
     GatewayName::from_str(text, true).map(|name| name.as_str().to_owned())
@@ -33,18 +33,19 @@ pub(super) fn registered_name(text: &str) -> Result<String, String> {
 /// Sets the default gateway.
 pub(super) async fn set_default(client: &Client, name: GatewayName, keeps_trades: bool) -> Result<(), Failure> {
     let name = name.as_str();
-    let registered = book::registered_gateways(client).await?;
+    let registered = store::registered_gateways(client).await?;
     let previous = registered.iter().find(|gateway| gateway.is_default && gateway.name != name);
     if let Some(previous) = previous {
-        if let Some(owner) = previous.foreign_owner(&book::table_places(client).await?) {
+        if let Some(owner) = previous.foreign_owner(&store::table_places(client).await?) {
             return Err(of_a_copy(&previous.name, &owner));
         }
         // During a first watch, no trade depends on Overdue yet.
-        if !book::watch_period(client).await?.is_some_and(|period| period.is_first && period.mode() == Mode::Watching) {
+        if !store::watch_period(client).await?.is_some_and(|period| period.is_first && period.mode() == Mode::Watching)
+        {
             keep_default_trades(client, &previous.name, name, keeps_trades).await?;
         }
     }
-    if !book::set_default_gateway(client, name).await? {
+    if !store::set_default_gateway(client, name).await? {
         return Err(Failure::negative(format!(
             "the gateway {name} is not registered: first start a process with settings of the gateway"
         )));
@@ -59,7 +60,7 @@ pub(super) async fn set_default(client: &Client, name: GatewayName, keeps_trades
 /// Records the payments of pending orders at the previous default gateway, if there are none or the operator wants
 /// that.
 async fn keep_default_trades(client: &Client, previous: &str, name: &str, is_wanted: bool) -> Result<(), Failure> {
-    let trades = book::unrecorded_trades(client).await?;
+    let trades = store::unrecorded_trades(client).await?;
     if trades.count > 0 && !is_wanted {
         return Err(Failure::negative(format!(
             "customers may have begun to pay these orders at {previous}, since they are pending and have no row in \
@@ -68,17 +69,17 @@ async fn keep_default_trades(client: &Client, previous: &str, name: &str, is_wan
         )));
     }
     let gateways: Vec<&str> = [previous, name].into_iter().filter(|name| *name != "none").collect();
-    book::record_default_trades(client, &gateways).await?;
+    store::record_default_trades(client, &gateways).await?;
     Ok(())
 }
 
 /// Removes the account of a gateway, unless it has open trades.
 pub(super) async fn forget(client: &Client, name: &str, Trades { gone, copy }: Trades) -> Result<(), Failure> {
-    let registered = book::registered_gateways(client).await?;
+    let registered = store::registered_gateways(client).await?;
     let Some(gateway) = registered.iter().find(|gateway| gateway.name == name) else {
         return Err(Failure::negative(format!("the gateway {name} is not registered")));
     };
-    let places = book::table_places(client).await?;
+    let places = store::table_places(client).await?;
     match (gateway.foreign_owner(&places), copy) {
         // A snapshot of a whole server cannot be told from the original, but nobody works on it yet.
         (None, true) if Processes::new(client.clone()).all().await?.iter().any(|process| !process.is_silent()) => {
@@ -86,7 +87,7 @@ pub(super) async fn forget(client: &Client, name: &str, Trades { gone, copy }: T
             return Err(Failure::negative(advice.to_owned()));
         }
         (_, true) => {
-            book::disown_gateway(client, book::gateway_of(name)).await?;
+            store::disown_gateway(client, store::gateway_of(name)).await?;
             print(format_args!(
                 "the payments at {name} that were copied with this database are never queried; the next process that starts with settings of the gateway registers its own account"
             ));
@@ -96,14 +97,14 @@ pub(super) async fn forget(client: &Client, name: &str, Trades { gone, copy }: T
         (None, false) => {}
     }
     if gone {
-        let apart = book::give_up_gateway(client, name).await?;
+        let apart = store::give_up_gateway(client, name).await?;
         print(format_args!(
             "an operator decides about the payments at {apart}: pending orders are parked at their deadline, and `overdue refunds list` shows the refunds"
         ));
         return Ok(());
     }
-    if !book::forget_gateway(client, name).await? {
-        return Err(keep(client, gateway, &book::open_trades(client, name).await?).await?);
+    if !store::forget_gateway(client, name).await? {
+        return Err(keep(client, gateway, &store::open_trades(client, name).await?).await?);
     }
     print(match gateway.replaced_at {
         Some(_) => format!("the account {name} was deleted"),
@@ -124,14 +125,14 @@ fn of_a_copy(name: &str, owner: &str) -> Failure {
 /// Lets another account take the place of this one, which keeps its trades, and returns the refusal to delete it.
 async fn keep(client: &Client, gateway: &RegisteredGateway, trades: &OpenTrades) -> Result<Failure, Failure> {
     let name = &gateway.name;
-    let settings = match book::gateway_of(name) {
+    let settings = match store::gateway_of(name) {
         "http" => "OVERDUE_PREVIOUS_HTTP_GATEWAY_…".to_owned(),
         gateway => format!("OVERDUE_PREVIOUS_{}_…", gateway.to_uppercase()),
     };
     let account = gateway.account.as_deref().unwrap_or(name);
     let mut refusal = format!("customers can still pay these orders at {account}, so the account is kept: {trades}. ");
     if gateway.replaced_at.is_none() {
-        book::allow_other_account(client, name).await?;
+        store::allow_other_account(client, name).await?;
         refusal += &format!("A process with another account of {name} may start within 24 hours. ");
     }
     refusal += &format!(

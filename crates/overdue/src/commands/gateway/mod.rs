@@ -2,16 +2,16 @@ mod change;
 
 use std::time::Duration;
 
-use book::RegisteredGateway;
 use clap::Subcommand;
 use comfy_table::{Table, presets};
 use payment::ProbeTrades;
 use signed::Environment;
+use store::RegisteredGateway;
 use time::format_description::well_known::Rfc3339;
 
 use self::change::Trades;
-use super::book::report;
 use super::migrated_client::migrated_client;
+use super::shop_service::report;
 use crate::failure::Failure;
 use crate::gateways::signed_http_settings;
 use crate::output::print_list;
@@ -75,7 +75,7 @@ pub(crate) enum Args {
 pub(crate) async fn run(args: Args) -> Result<(), Failure> {
     match args {
         Args::List { database, json } => {
-            let gateways = book::registered_gateways(&migrated_client(&database, 1).await?).await?;
+            let gateways = store::registered_gateways(&migrated_client(&database, 1).await?).await?;
             let if_empty =
                 "no gateway is registered: the first process that starts with settings of a gateway registers it";
             print_list(&gateways, json, if_empty, table)?;

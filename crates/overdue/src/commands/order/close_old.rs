@@ -1,6 +1,6 @@
-use book::{Mode, OrderLocation, WATCHING};
 use clap::Args;
 use database::Client;
+use store::{Mode, OrderLocation, WATCHING};
 
 use super::super::migrated_client::migrated_client;
 use crate::failure::Failure;
@@ -32,29 +32,29 @@ async fn release(client: &Client, stock: &OldStock) -> Result<i64, Failure> {
     if Mode::of(client).await? == Mode::Watching {
         return Err(Failure::negative(WATCHING.to_owned()));
     }
-    let location = book::registered_order_location(client).await?;
+    let location = store::registered_order_location(client).await?;
     if location == Some(OrderLocation::ShopService) {
         // Overdue has rows only for those that the sweep has reached.
-        let held = book::held_at_switch(client).await?;
+        let held = store::held_at_switch(client).await?;
         if held > 0 && stock.without_stock {
             let problem = "the shop's service decides about the stock: run the command without --without-stock";
             return Err(Failure::settings(problem.to_owned()));
         }
-        return Ok(book::close_held_orders(client, true).await?.max(held));
+        return Ok(store::close_held_orders(client, true).await?.max(held));
     }
     if matches!(location, Some(OrderLocation::ShopTables(_))) {
         return match stock.without_stock {
             true => Err(Failure::settings(
                 "the shop file defines what a close changes: run the command without --without-stock".to_owned(),
             )),
-            false => book::close_held_shop_orders(client).await?.ok_or_else(|| {
+            false => store::close_held_shop_orders(client).await?.ok_or_else(|| {
                 let advice = "wait until the log of `overdue run` has reported their number, and try again";
                 Failure::negative(format!("Overdue has not read all orders of the shop yet: {advice}"))
             }),
         };
     }
     match stock.with_stock || stock.without_stock {
-        true => Ok(book::close_held_orders(client, stock.with_stock).await?),
+        true => Ok(store::close_held_orders(client, stock.with_stock).await?),
         false => Err(Failure::settings(
             "choose --with-stock if the stock of these orders is reserved in this database, or --without-stock if it is not"
                 .to_owned(),

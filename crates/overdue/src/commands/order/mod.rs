@@ -8,7 +8,7 @@ use shop::{Item, NewOrder, OrderOptions, PaymentDecision};
 
 use self::close_old::{OldStock, close_old};
 use crate::failure::Failure;
-use crate::order_location::{OrderLocation, are_elsewhere};
+use crate::order_location::{OrderLocation, are_remote};
 use crate::output::print;
 use crate::servers;
 use crate::settings::{DatabaseSettings, GatewayName, HumanDuration, ShopSettings, positive, reminder_times};
@@ -207,7 +207,7 @@ async fn orders_database(shop: &ShopSettings, database: &DatabaseSettings) -> Re
         return Err(Failure::settings(format!("orders are in {place}: create and change them there")));
     }
     let connection = servers::migrated_database(database).await?;
-    match are_elsewhere(database).await? {
+    match are_remote(database).await? {
         true => Err(Failure::settings(
             "orders are in the shop's service or database: create and change them there".to_owned(),
         )),

@@ -4,7 +4,7 @@ use serde::Serialize;
 use shop::OrderError;
 
 use crate::failure::Failure;
-use crate::order_location::are_elsewhere;
+use crate::order_location::are_remote;
 use crate::output::{print, print_json};
 use crate::servers;
 use crate::settings::DatabaseSettings;
@@ -22,7 +22,7 @@ pub(super) async fn show(database: &DatabaseSettings, id: &OrderId, json: bool) 
     let mut connection = servers::migrated_database(database).await?;
     let id = shop::stored_id(&mut connection, id).await?;
     let order = match shop::show(&mut connection, &id).await {
-        Err(error @ OrderError::Unknown(_)) if are_elsewhere(database).await? => {
+        Err(error @ OrderError::Unknown(_)) if are_remote(database).await? => {
             return Err(error.for_remote_orders().into());
         }
         order => order?.into(),

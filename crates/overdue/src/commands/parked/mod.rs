@@ -5,10 +5,10 @@ mod view;
 
 use std::io::{IsTerminal, Write, stderr, stdin};
 
-use book::{PARKED_RETENTION, ParkedState, ParkedTable};
 use broker::Publisher;
 use clap::Subcommand;
 use order::ParkReason;
+use store::{PARKED_RETENTION, ParkedState, ParkedTable};
 use tokio_util::sync::CancellationToken;
 use worker::{BulkProgress, ParkedRecorder, RequeueResult};
 

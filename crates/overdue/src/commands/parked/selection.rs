@@ -1,5 +1,5 @@
-use book::{ParkedFilter, ParkedState, ParkedTable};
 use order::{OrderId, TimerId};
+use store::{ParkedFilter, ParkedState, ParkedTable};
 use worker::ParkedSelection;
 
 use crate::failure::Failure;

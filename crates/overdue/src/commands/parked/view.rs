@@ -1,9 +1,9 @@
 //! Output of parked messages. Texts from outside are escaped.
 
-use book::{ParkedGroup, ParkedRow};
 use comfy_table::{Table, presets};
 use order::ParkReason;
 use serde_json::{Value, json};
+use store::{ParkedGroup, ParkedRow};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 

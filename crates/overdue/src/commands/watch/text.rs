@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use book::{Comparison, Delays, Flaw, KnownTrades, OrderGroup, WatchedOrder};
 use comfy_table::{Table, presets};
 use console::{duration, number};
 use order::Deadline;
+use store::{Comparison, Delays, Flaw, KnownTrades, OrderGroup, WatchedOrder};
 use time::OffsetDateTime;
 use watch::{PendingOrders, Report, StockSample};
 
@@ -100,7 +100,7 @@ fn stock(sample: &StockSample) -> String {
             format!("closes would make these changes:\n{}", table(&["order", "row", "column", "change"], rows))
         }
         StockSample::NoOrders => "no order is pending, so there is no sample".to_owned(),
-        StockSample::InService => "your service changes the stock: test it with `overdue book verify`".to_owned(),
+        StockSample::InService => "your service changes the stock: test it with `overdue shop verify`".to_owned(),
         StockSample::Failed => "no close could be tried; the findings below give the reason".to_owned(),
     }
 }

@@ -10,10 +10,10 @@ mod watch;
 use std::sync::Arc;
 use std::time::Duration;
 
-use book::{LocationConflict, OrderLocation, ShopSearch};
 use broker::Broker;
 use database::Purpose;
 use mall_sim::{Mall, Opening};
+use store::{LocationConflict, OrderLocation, ShopSearch};
 use time::OffsetDateTime;
 
 use self::mall_shop::MallShop;
@@ -109,7 +109,7 @@ async fn sell(args: &Args, server: &Broker, database: ShopDatabaseSettings, mall
         true => watch::play(shop, arrivals, deployment).await?,
     };
     // The orders are deleted with the shop, so the next process may have its orders elsewhere.
-    book::reset_order_location(&servers::client(&args.database, 1, Purpose::Shop)?, true).await?;
+    store::reset_order_location(&servers::client(&args.database, 1, Purpose::Shop)?, true).await?;
     Ok(report)
 }
 
@@ -136,7 +136,7 @@ async fn serve(args: &Args, shop: MallShop, arrivals: Arrivals, deployment: Depl
 /// Fails if this database of Overdue has the orders of another shop.
 async fn refuse_other_shop(settings: &DatabaseSettings) -> Result<(), Failure> {
     let client = servers::client(settings, 1, Purpose::Shop)?;
-    match book::order_location_conflict(&client, OrderLocation::ShopService).await? {
+    match store::order_location_conflict(&client, OrderLocation::ShopService).await? {
         Some(LocationConflict::Registered(OrderLocation::Database)) => {
             let text = "Overdue's database has the orders of another shop, and a shop with tables of its own needs a database and a virtual host of its own";
             Err(Failure::settings(text.to_owned()).with_advice(SEPARATE_ADVICE))

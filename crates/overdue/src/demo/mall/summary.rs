@@ -3,9 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use book::Audit;
 use gateway_sim::{HookCounts, State};
 use mall_sim::{Books, Opening};
+use store::Audit;
 
 use crate::demo::report::{audit_fault, audit_lines, exceptions, found, signed, verdict};
 use crate::demo::visits::VisitCounts;

@@ -1,8 +1,8 @@
 //! Summary of the demo, and the faults that it has found.
 
-use book::Audit;
 use gateway_sim::HookCounts;
 use shop::{Stock, Summary};
+use store::Audit;
 
 use super::overdue_shop::match_orders;
 use crate::demo::gateway::LedgerCounts;
@@ -89,8 +89,8 @@ impl Outcome {
 
 #[cfg(test)]
 mod tests {
-    use book::Check;
     use shop::Counts;
+    use store::Check;
 
     use super::*;
     use crate::demo::report;

@@ -1,7 +1,7 @@
 use std::time::Duration;
 
-use book::{BookError, TablePlace};
 use database::Client;
+use store::{StoreError, TablePlace};
 use tokio_util::sync::CancellationToken;
 use trace::Throttle;
 use worker::Gateways;
@@ -28,11 +28,11 @@ pub(super) async fn follow(client: Client, gateways: Gateways, shutdown: Cancell
 }
 
 /// Reads the registered accounts, and at the first call the places of the database, which stay the same.
-async fn assign(client: &Client, gateways: &Gateways, places: &mut Option<Vec<TablePlace>>) -> Result<(), BookError> {
+async fn assign(client: &Client, gateways: &Gateways, places: &mut Option<Vec<TablePlace>>) -> Result<(), StoreError> {
     let places = match places {
         Some(places) => places,
-        None => places.insert(book::table_places(client).await?),
+        None => places.insert(store::table_places(client).await?),
     };
-    gateways.assign(&book::registered_gateways(client).await?, places);
+    gateways.assign(&store::registered_gateways(client).await?, places);
     Ok(())
 }

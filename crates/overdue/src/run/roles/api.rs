@@ -1,27 +1,27 @@
 use std::sync::Arc;
 
 use api::{OrderService, Replica};
-use book::{Refunds, Trades};
 use database::Purpose;
+use store::{Refunds, Trades};
 use worker::{Notifications, PassiveClose};
 
 use crate::failure::Failure;
-use crate::run::books::Books;
 use crate::run::context::Context;
 use crate::run::port::Port;
+use crate::run::stores::Stores;
 use crate::servers;
 
 /// Connections for creating and changing orders, and for reading them from a replica.
 const CONNECTIONS: usize = 8;
 
 /// Prepares the role that serves orders and timers over HTTP.
-pub(super) fn service(context: &mut Context<'_>, books: &Books, port: &Port) -> Result<OrderService, Failure> {
+pub(super) fn service(context: &mut Context<'_>, stores: &Stores, port: &Port) -> Result<OrderService, Failure> {
     let database = &context.settings.database;
     let pool = servers::pool(database, CONNECTIONS, Purpose::Clients)?;
     let counted = pool.clone();
     context.samples.add_pool("orders", move || counted.state());
     let replica = port.read_database.as_ref().map(|url| servers::pool_at(url, database, CONNECTIONS, Purpose::Replica));
-    let Books { client, orders, timers } = books.clone();
+    let Stores { client, orders, timers } = stores.clone();
     let gateways = context.gateways.clone();
     Ok(OrderService {
         pool,

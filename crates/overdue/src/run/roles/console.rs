@@ -62,7 +62,7 @@ impl CheckRunner for Checks {
 
     async fn audit(&self) -> Result<String, String> {
         let client = servers::client(&self.0.database, 1, Purpose::Shop).map_err(|failure| failure.to_string())?;
-        let audit = book::audit(&client, GRACE).await.map_err(|error| error.to_string())?;
+        let audit = store::audit(&client, GRACE).await.map_err(|error| error.to_string())?;
         serde_json::to_string(&audit).map_err(|error| error.to_string())
     }
 

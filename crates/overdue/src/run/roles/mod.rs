@@ -15,20 +15,20 @@ use std::time::Duration;
 use ::webhook::EndpointStates;
 use ::worker::send_reminders;
 use anyhow::anyhow;
-use book::{Mode, Reminders};
 use database::{Client, Purpose};
+use store::{Mode, Reminders};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::{AbortOnDropHandle, TaskTracker};
 
 use self::own_tables::warn_of_flaws;
 use super::background_task::BackgroundTask;
-use super::books::Books;
 use super::context::{Context, Served};
 use super::heartbeat::{HeartbeatSource, HeartbeatWriter};
 use super::http::{self, Pages};
 use super::metrics::RoleMetrics;
 use super::requirements::BrokerRequirements;
 use super::server_wait::retry_during_outage;
+use super::stores::Stores;
 use super::tasks::{BrokerTasks, Tasks};
 use super::{late_payments, mode};
 use crate::failure::{Failure, Kind};
@@ -67,7 +67,7 @@ impl Roles {
         shutdown: &CancellationToken,
     ) -> Result<Self, Failure> {
         let (mut context, served) = Context::prepare(only, settings, http, lanes, shutdown).await?;
-        let books = Books::of_worker(&mut context)?;
+        let stores = Stores::of_worker(&mut context)?;
         let (mut tasks, mut endpoints, mut tidying) = (Tasks::default(), EndpointStates::default(), None);
         let worker = context.settles().then(|| context.gateways.metrics());
         let mut metrics = RoleMetrics { worker, is_watching: settings.mode.watch, ..RoleMetrics::default() };
@@ -79,7 +79,7 @@ impl Roles {
             tasks.spawn(accounts::follow(vitals.clone(), context.gateways.clone(), shutdown.clone()));
             tasks.spawn_fallible(late_payments::follow(vitals.clone(), settings.late_payments, shutdown.clone()));
         }
-        if let (Mode::Closing, Some(Books { orders, .. })) = (context.mode(), books.clone()) {
+        if let (Mode::Closing, Some(Stores { orders, .. })) = (context.mode(), stores.clone()) {
             let (times, gateways) = (settings.reminders.times()?, context.gateways.clone());
             tasks.spawn(send_reminders(Reminders::new(steps.clone()), times, orders, gateways, shutdown.clone()));
         }
@@ -96,16 +96,16 @@ impl Roles {
                 let (counters, states) = webhooks::start(&mut context, broker.clone(), &mut tasks)?;
                 (metrics.webhooks, endpoints) = (Some(counters), states);
             }
-            if let (true, Some(books)) = (context.runs(Role::Worker), &books) {
-                worker::start(&context, &broker, books, &mut tasks);
+            if let (true, Some(stores)) = (context.runs(Role::Worker), &stores) {
+                worker::start(&context, &broker, stores, &mut tasks);
             }
         }
-        if let (true, Some(books)) = (context.runs(Role::Sweep), &books) {
-            tidying = Some(sweep::start(&context, books, steps.clone(), &mut tasks));
+        if let (true, Some(stores)) = (context.runs(Role::Sweep), &stores) {
+            tidying = Some(sweep::start(&context, stores, steps.clone(), &mut tasks));
         }
         let address = served.as_ref().map(|served| served.port.address);
         if let Some(served) = served {
-            tasks.spawn(serve(&mut context, served, books, &metrics, vitals.clone())?);
+            tasks.spawn(serve(&mut context, served, stores, &metrics, vitals.clone())?);
         }
         let Context { roles, gateways, .. } = context;
         let names: Vec<&'static str> = roles.into_iter().map(Role::name).collect();
@@ -185,17 +185,17 @@ async fn admit_later(
 fn serve(
     context: &mut Context<'_>,
     Served { port, console }: Served,
-    mut books: Option<Books>,
+    mut stores: Option<Stores>,
     metrics: &RoleMetrics,
     vitals: Client,
 ) -> Result<impl Future<Output = ()> + Send + 'static, Failure> {
     let mut orders = None;
     if context.runs(Role::Api) {
-        let own = Books::of_api(context, books.as_ref())?;
+        let own = Stores::of_api(context, stores.as_ref())?;
         orders = Some(api::service(context, &own, &port)?);
-        books.get_or_insert(own);
+        stores.get_or_insert(own);
     }
     let (actions, passive) = (TaskTracker::new(), orders.as_ref().map(|orders| orders.passive.clone()));
     let console = console.map(|shown| console::pages(context, shown, passive, actions.clone())).transpose()?;
-    http::serve(context, port, Pages { orders, console, actions }, books, metrics, vitals)
+    http::serve(context, port, Pages { orders, console, actions }, stores, metrics, vitals)
 }

@@ -5,7 +5,7 @@ use crate::doctor::slow_lookup;
 /// Logs missing indexes and flaws of views, which slow the roles down or stop them. A shop that brings its own
 /// tables sees them on the first day this way.
 pub(super) async fn warn_of_flaws(client: Client) {
-    match book::slow_lookups(&client).await {
+    match store::slow_lookups(&client).await {
         Ok(slow) => {
             for lookup in slow {
                 tracing::warn!(advice = lookup.advice, "{} {}", lookup.column, slow_lookup(&lookup));
@@ -13,7 +13,7 @@ pub(super) async fn warn_of_flaws(client: Client) {
         }
         Err(error) => tracing::warn!(%error, "cannot check whether indexes are missing"),
     }
-    match book::view_flaws(&client).await {
+    match store::view_flaws(&client).await {
         Ok(flaws) => {
             flaws.iter().for_each(|flaw| tracing::warn!(advice = flaw.advice, "{} {}", flaw.object, flaw.problem))
         }

@@ -1,6 +1,6 @@
-use book::StoppedEndpoints;
 use broker::Broker;
 use database::Purpose;
+use store::StoppedEndpoints;
 use webhook::{EndpointStates, WebhookMetrics, Webhooks};
 
 use crate::failure::Failure;

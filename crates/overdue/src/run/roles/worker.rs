@@ -1,16 +1,16 @@
 use anyhow::anyhow;
-use book::{ParkedTable, Refunds};
 use broker::Broker;
+use store::{ParkedTable, Refunds};
 use worker::{CommandHandler, ParkedRecorder, Refunder, Worker};
 
-use crate::run::books::Books;
 use crate::run::context::Context;
+use crate::run::stores::Stores;
 use crate::run::tasks::BrokerTasks;
 
 /// Starts the role that closes orders and fires timers when they are due. With it run the consumers of commands and of
 /// parked messages, and the refunds of late payments.
-pub(super) fn start(context: &Context<'_>, broker: &Broker, books: &Books, tasks: &mut BrokerTasks<'_>) {
-    let Books { client, orders, timers } = books.clone();
+pub(super) fn start(context: &Context<'_>, broker: &Broker, stores: &Stores, tasks: &mut BrokerTasks<'_>) {
+    let Stores { client, orders, timers } = stores.clone();
     let (settings, gateways, shutdown) = (context.settings, &context.gateways, &context.shutdown);
     let confirm_timeout = settings.broker.confirm_timeout();
     tasks.spawn(CommandHandler::new(broker.clone(), timers.clone(), confirm_timeout, shutdown.clone()).run());

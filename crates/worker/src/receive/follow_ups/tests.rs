@@ -1,4 +1,4 @@
-use book::ServerTime;
+use store::ServerTime;
 
 use super::*;
 use crate::fakes::{id, now};

@@ -5,12 +5,12 @@ use payment::GatewayFault;
 use tokio::task::JoinHandle;
 
 use super::*;
-use crate::fakes::{FakeBook, FakeGateway, gateways, id, now, overdue, overdue_at_gateway};
+use crate::fakes::{FakeGateway, FakeStore, gateways, id, now, overdue, overdue_at_gateway};
 
 const GRACE: Duration = Duration::from_secs(60);
 
-fn order_sweep(book: &Arc<FakeBook>, gateways: &Gateways) -> OrderSweep {
-    OrderSweep::new(SharedBook::new(Arc::clone(book) as _), gateways, CancellationToken::new())
+fn order_sweep(store: &Arc<FakeStore>, gateways: &Gateways) -> OrderSweep {
+    OrderSweep::new(SharedStore::new(Arc::clone(store) as _), gateways, CancellationToken::new())
 }
 
 async fn run_round(sweep: &mut OrderSweep) -> Result<(), IncompleteRound> {
@@ -24,16 +24,16 @@ fn due_since(facts: OrderFacts, ago: Duration) -> OrderFacts {
 
 #[tokio::test]
 async fn a_round_closes_every_page_of_orders_past_the_grace_and_no_other() {
-    let book = FakeBook::with(&[("fresh", due_since(overdue(), GRACE - Duration::from_secs(1)))]);
+    let store = FakeStore::with(&[("fresh", due_since(overdue(), GRACE - Duration::from_secs(1)))]);
     for number in 0..10 {
         let facts = due_since(overdue(), GRACE + Duration::from_secs(1 + number));
-        book.state().orders.insert(id(&format!("o-{number}")), facts);
+        store.state().orders.insert(id(&format!("o-{number}")), facts);
     }
     let gateways = Gateways::none();
-    let mut sweep = order_sweep(&book, &gateways);
+    let mut sweep = order_sweep(&store, &gateways);
     run_round(&mut sweep).await.unwrap();
-    assert!((0..10).all(|number| book.status(&format!("o-{number}")) == OrderStatus::Closed));
-    assert_eq!(book.status("fresh"), OrderStatus::Pending);
+    assert!((0..10).all(|number| store.status(&format!("o-{number}")) == OrderStatus::Closed));
+    assert_eq!(store.status("fresh"), OrderStatus::Pending);
     assert_eq!((gateways.metrics().rescued.get(), gateways.metrics().sweep_stuck_orders.get()), (10, 0));
 }
 
@@ -43,13 +43,13 @@ async fn gateways_are_queried_beside_the_rounds() {
     let gateway = FakeGateway { gate: gate.clone(), ..FakeGateway::in_state(TradeState::Closed) };
     let gateways = gateways(gateway);
     let late = 2 * GRACE;
-    let book = FakeBook::with(&[("1", due_since(overdue_at_gateway(), late)), ("2", due_since(overdue(), late))]);
-    let mut sweep = order_sweep(&book, &gateways);
+    let store = FakeStore::with(&[("1", due_since(overdue_at_gateway(), late)), ("2", due_since(overdue(), late))]);
+    let mut sweep = order_sweep(&store, &gateways);
     run_round(&mut sweep).await.unwrap();
-    assert_eq!(book.status("2"), OrderStatus::Closed, "a slow gateway delays no other order");
-    assert_eq!(book.status("1"), OrderStatus::Pending);
+    assert_eq!(store.status("2"), OrderStatus::Closed, "a slow gateway delays no other order");
+    assert_eq!(store.status("1"), OrderStatus::Pending);
     gate.cancel();
-    while book.status("1") != OrderStatus::Closed {
+    while store.status("1") != OrderStatus::Closed {
         tokio::task::yield_now().await;
     }
     while !sweep.gateways.overdue.as_ref().is_some_and(JoinHandle::is_finished) {
@@ -62,18 +62,18 @@ async fn gateways_are_queried_beside_the_rounds() {
 #[tokio::test]
 async fn orders_beyond_the_limit_of_a_round_are_queried_by_the_next_ones() {
     let gateways = gateways(FakeGateway::in_state(TradeState::Closed));
-    let book = FakeBook::with(&[]);
+    let store = FakeStore::with(&[]);
     for number in 0..7 {
-        book.state().orders.insert(id(&format!("o-{number}")), due_since(overdue_at_gateway(), 2 * GRACE));
+        store.state().orders.insert(id(&format!("o-{number}")), due_since(overdue_at_gateway(), 2 * GRACE));
     }
-    let mut sweep = order_sweep(&book, &gateways);
+    let mut sweep = order_sweep(&store, &gateways);
     sweep.gateway_orders_max = 4;
     for closed in [4, 7] {
         run_round(&mut sweep).await.unwrap();
         while !sweep.gateways.overdue.as_ref().is_some_and(JoinHandle::is_finished) {
             tokio::task::yield_now().await;
         }
-        let is_closed = |number: &i32| book.status(&format!("o-{number}")) == OrderStatus::Closed;
+        let is_closed = |number: &i32| store.status(&format!("o-{number}")) == OrderStatus::Closed;
         assert_eq!((0..7).filter(is_closed).count(), closed);
     }
 }
@@ -83,8 +83,8 @@ async fn an_order_that_cannot_be_settled_is_skipped_for_some_rounds() {
     let gateway = FakeGateway::answering(Err(GatewayFault::Protocol("not signed".to_owned())));
     let queries = Arc::clone(&gateway.queries);
     let gateways = gateways(gateway);
-    let book = FakeBook::with(&[("1", due_since(overdue_at_gateway(), 2 * GRACE))]);
-    let mut sweep = order_sweep(&book, &gateways);
+    let store = FakeStore::with(&[("1", due_since(overdue_at_gateway(), 2 * GRACE))]);
+    let mut sweep = order_sweep(&store, &gateways);
     for _ in 0..5 {
         run_round(&mut sweep).await.unwrap();
         while sweep.gateways.overdue.as_ref().is_some_and(|running| !running.is_finished()) {
@@ -92,16 +92,16 @@ async fn an_order_that_cannot_be_settled_is_skipped_for_some_rounds() {
         }
     }
     assert_eq!(queries.load(std::sync::atomic::Ordering::Relaxed), 1);
-    assert_eq!((gateways.metrics().sweep_stuck_orders.get(), book.status("1")), (1, OrderStatus::Pending));
+    assert_eq!((gateways.metrics().sweep_stuck_orders.get(), store.status("1")), (1, OrderStatus::Pending));
 }
 
 #[tokio::test]
 async fn a_lost_lock_ends_a_round_before_anything_is_closed() {
-    let book = FakeBook::with(&[("1", due_since(overdue(), 2 * GRACE))]);
-    let lost = async || Err(BookError::Unavailable("the connection is gone".to_owned()));
-    let ended = order_sweep(&book, &Gateways::none()).run_round(GRACE, 3, lost).await;
+    let store = FakeStore::with(&[("1", due_since(overdue(), 2 * GRACE))]);
+    let lost = async || Err(StoreError::Unavailable("the connection is gone".to_owned()));
+    let ended = order_sweep(&store, &Gateways::none()).run_round(GRACE, 3, lost).await;
     assert!(matches!(ended, Err(IncompleteRound::LockLost(_))));
-    assert_eq!(book.status("1"), OrderStatus::Pending);
+    assert_eq!(store.status("1"), OrderStatus::Pending);
 }
 
 #[tokio::test]
@@ -109,10 +109,10 @@ async fn payments_of_ended_orders_are_checked_while_pages_are_unavailable() {
     let gateway = FakeGateway::in_state(TradeState::Closed);
     let queries = Arc::clone(&gateway.queries);
     let ended = OrderFacts { status: OrderStatus::Cancelled, ..overdue_at_gateway() };
-    let book = FakeBook::with(&[("1", ended)]);
-    book.state().pages_away = true;
-    book.state().unfinished = vec![id("1")];
-    let mut sweep = order_sweep(&book, &gateways(gateway));
+    let store = FakeStore::with(&[("1", ended)]);
+    store.state().pages_away = true;
+    store.state().unfinished = vec![id("1")];
+    let mut sweep = order_sweep(&store, &gateways(gateway));
     sweep.page_wait_max = Duration::ZERO;
     assert!(matches!(run_round(&mut sweep).await, Err(IncompleteRound::Interrupted)));
     sweep.gateways.ended.take().expect("its gateway is queried").await.unwrap();
@@ -124,12 +124,12 @@ async fn payments_of_ended_orders_are_checked_while_pages_are_unavailable() {
 async fn a_round_queries_the_payments_of_all_ended_orders_that_are_due() {
     let gateway = FakeGateway::in_state(TradeState::Closed);
     let queries = Arc::clone(&gateway.queries);
-    let book = FakeBook::with(&[]);
+    let store = FakeStore::with(&[]);
     let ids: Vec<_> = (0..2_500).map(|number| id(&format!("o-{number}"))).collect();
     let ended = OrderFacts { status: OrderStatus::Closed, ..overdue_at_gateway() };
-    book.state().orders = ids.iter().map(|id| (id.clone(), ended.clone())).collect();
-    book.state().unfinished = ids;
-    let mut sweep = order_sweep(&book, &gateways(gateway));
+    store.state().orders = ids.iter().map(|id| (id.clone(), ended.clone())).collect();
+    store.state().unfinished = ids;
+    let mut sweep = order_sweep(&store, &gateways(gateway));
     run_round(&mut sweep).await.unwrap();
     sweep.gateways.ended.take().expect("their gateway is queried").await.unwrap();
     assert_eq!(queries.load(std::sync::atomic::Ordering::Relaxed), 2_500);
@@ -137,24 +137,24 @@ async fn a_round_queries_the_payments_of_all_ended_orders_that_are_due() {
 
 #[tokio::test]
 async fn a_page_that_cannot_be_settled_delays_no_other() {
-    let book = FakeBook::with(&[]);
+    let store = FakeStore::with(&[]);
     for number in 0..9 {
         let facts = due_since(overdue(), GRACE + Duration::from_secs(10 - number));
-        book.state().orders.insert(id(&format!("o-{number}")), facts);
+        store.state().orders.insert(id(&format!("o-{number}")), facts);
     }
-    book.state().away = vec![id("o-1")];
+    store.state().away = vec![id("o-1")];
     let gateways = Gateways::none();
-    let mut sweep = order_sweep(&book, &gateways);
+    let mut sweep = order_sweep(&store, &gateways);
     sweep.page_wait_max = Duration::ZERO;
     run_round(&mut sweep).await.unwrap();
-    assert!((3..9).all(|number| book.status(&format!("o-{number}")) == OrderStatus::Closed));
-    assert_eq!((book.status("o-1"), gateways.metrics().sweep_stuck_orders.get()), (OrderStatus::Pending, 3));
+    assert!((3..9).all(|number| store.status(&format!("o-{number}")) == OrderStatus::Closed));
+    assert_eq!((store.status("o-1"), gateways.metrics().sweep_stuck_orders.get()), (OrderStatus::Pending, 3));
 }
 
 #[tokio::test]
 async fn a_book_that_cannot_list_overdue_orders_has_no_sweep() {
-    let book = FakeBook::with(&[("1", due_since(overdue(), 2 * GRACE))]);
-    book.state().no_pages = true;
-    let ended = run_round(&mut order_sweep(&book, &Gateways::none())).await;
+    let store = FakeStore::with(&[("1", due_since(overdue(), 2 * GRACE))]);
+    store.state().no_pages = true;
+    let ended = run_round(&mut order_sweep(&store, &Gateways::none())).await;
     assert!(matches!(ended, Err(IncompleteRound::NoPages)));
 }

@@ -7,9 +7,9 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use book::Comparison;
 use database::{Client, Purpose};
 use shop::Counts;
+use store::Comparison;
 use tokio::sync::Mutex;
 
 use self::verification::Facts;
@@ -93,7 +93,7 @@ impl DemoShop for ShopWithJob {
         if self.shop.mall.has_orders_for_job().await? {
             return Ok(false);
         }
-        let comparison = book::compare(&self.client, None, u32::MAX).await?;
+        let comparison = store::compare(&self.client, None, u32::MAX).await?;
         Ok(self.facts(comparison).await?.faults().is_empty())
     }
 }

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use book::{Comparison, OrderGroup, WatchedOrder};
 use gateway_sim::State;
 use mall_sim::{OrderState, StoredOrder};
+use store::{Comparison, OrderGroup, WatchedOrder};
 
 /// Data that is collected at the end of the demo.
 pub(super) struct Facts {

@@ -2,23 +2,23 @@ mod prune;
 mod search;
 mod tidy;
 
-use book::Mode;
 use database::Client;
+use store::Mode;
 use tokio_util::task::AbortOnDropHandle;
-use watch::WatchingBook;
+use watch::WatchingStore;
 use worker::Sweep;
 
-use crate::run::books::Books;
 use crate::run::context::Context;
+use crate::run::stores::Stores;
 use crate::run::tasks::Tasks;
 
 /// Starts the role that closes overdue orders, and fires timers, whose message was lost. It also finds the orders in tables
 /// of the shop, and those of a watch, and deletes old orders. The returned task settles stock and deletes other old
 /// rows over the client `tidy`, until it is dropped.
-pub(super) fn start(context: &Context<'_>, books: &Books, tidy: Client, tasks: &mut Tasks) -> AbortOnDropHandle<()> {
-    let Books { client, mut orders, timers } = books.clone();
+pub(super) fn start(context: &Context<'_>, stores: &Stores, tidy: Client, tasks: &mut Tasks) -> AbortOnDropHandle<()> {
+    let Stores { client, mut orders, timers } = stores.clone();
     if context.mode() == Mode::Watching {
-        orders = orders.through(context.book(&client, WatchingBook::new));
+        orders = orders.through(context.store(&client, WatchingStore::new));
     }
     let (settings, gateways, shutdown) = (context.settings.sweep(), &context.gateways, context.shutdown.clone());
     let remind_before = context.settings.reminders.times().ok().and_then(|times| times.longest());

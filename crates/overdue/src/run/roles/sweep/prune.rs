@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use book::{BookError, Pruning};
 use database::Client;
+use store::{Pruning, StoreError};
 use worker::WorkerMetrics;
 
 /// Time between two looks at whether this process leads.
@@ -35,7 +35,7 @@ pub(super) async fn run(client: Client, keep: Duration, metrics: WorkerMetrics) 
 }
 
 /// Returns false if this process has lost the lead before the end of the run.
-async fn prune(client: &Client, keep: Duration, metrics: &WorkerMetrics) -> Result<bool, BookError> {
+async fn prune(client: &Client, keep: Duration, metrics: &WorkerMetrics) -> Result<bool, StoreError> {
     let mut pruning = Pruning::begin(client, keep, false).await?;
     while let Some(rows) = pruning.next_page().await? {
         metrics.pruned.inc_by(rows);

@@ -4,10 +4,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use book::{Mode, WatchLog};
 use database::Client;
 use futures_util::future::OptionFuture;
 use remote::{OrderSearch, UpcomingOrders};
+use store::{Mode, WatchLog};
 use watch::Follower;
 use worker::WorkerMetrics;
 
@@ -26,7 +26,7 @@ pub(super) async fn run(
     remind_before: Option<Duration>,
 ) {
     let period = loop {
-        match book::watch_period(&client).await {
+        match store::watch_period(&client).await {
             Ok(period) => break period,
             Err(_) => tokio::time::sleep(RETRY_EVERY).await,
         }

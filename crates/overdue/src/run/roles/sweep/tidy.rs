@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use book::{BookError, Mode, OperatorActions, Processes};
 use database::Client;
+use store::{Mode, OperatorActions, Processes, StoreError};
 use tokio_util::task::AbortOnDropHandle;
 use trace::Throttle;
 use worker::WorkerMetrics;
@@ -49,21 +49,21 @@ pub(super) fn start(client: Client, metrics: WorkerMetrics, mode: Mode) -> Abort
     }))
 }
 
-async fn settle_stock(client: &Client) -> Result<(), BookError> {
-    book::settle_reopened_stock(client).await?;
-    book::return_freed_stock(client).await
+async fn settle_stock(client: &Client) -> Result<(), StoreError> {
+    store::settle_reopened_stock(client).await?;
+    store::return_freed_stock(client).await
 }
 
 /// Deletes old heartbeats, actions, notes about stock, and steps of orders.
-async fn delete_old_rows(client: &Client) -> Result<(), BookError> {
+async fn delete_old_rows(client: &Client) -> Result<(), StoreError> {
     // By a wrong clock, any row could be old.
-    if book::clock_difference(client).await?.is_some() {
+    if store::clock_difference(client).await?.is_some() {
         return Ok(());
     }
     Processes::new(client.clone()).tidy().await?;
     OperatorActions::new(client.clone()).tidy().await?;
-    book::tidy_unreserved_orders(client).await?;
-    while book::delete_old_steps(client).await? {
+    store::tidy_unreserved_orders(client).await?;
+    while store::delete_old_steps(client).await? {
         tokio::time::sleep(PAUSE).await;
     }
     Ok(())

@@ -1,0 +1,113 @@
+use clap::Subcommand;
+use comfy_table::{Table, presets};
+use signed::Environment;
+use signed::conformance::{Check, Verdict};
+use store::{LocationReset, OrderLocation};
+
+use super::migrated_client::migrated_client;
+use crate::failure::Failure;
+use crate::output::{escape, print, print_json};
+use crate::settings::{DatabaseSettings, ShopSettings};
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Args {
+    /// Verify that a service implements the contract `orders/1` (docs/order-service.md); exit 1 if it breaks a rule.
+    /// The test creates, closes and pays orders, so never run it against a production system
+    Verify {
+        #[command(flatten)]
+        shop: Box<ShopSettings>,
+        /// Output as JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Reset the registered location of orders, which is the database or a service of the shop. The next process that
+    /// starts registers the location in its settings
+    Forget {
+        #[command(flatten)]
+        database: DatabaseSettings,
+        /// Reset the location even if orders of the shop's service are pending. Their rows in this database are
+        /// cancelled and their open payments are closed at the gateways, but nothing changes at the shop
+        #[arg(long)]
+        cancel_pending: bool,
+    },
+}
+
+pub(crate) async fn run(args: Args) -> Result<(), Failure> {
+    match args {
+        Args::Verify { shop, json } => verify(&shop, json).await,
+        Args::Forget { database, cancel_pending } => forget(&database, cancel_pending).await,
+    }
+}
+
+async fn forget(database: &DatabaseSettings, cancel_pending: bool) -> Result<(), Failure> {
+    match store::reset_order_location(&migrated_client(database, 1).await?, cancel_pending).await? {
+        LocationReset::Pending(count, OrderLocation::Database) => Err(Failure::negative(format!(
+            "{count} orders in this database are pending: wait until they have ended, because Overdue would query the shop's service for them"
+        ))),
+        LocationReset::Pending(count, location) => {
+            let place = if location == OrderLocation::ShopService { "service" } else { "database" };
+            Err(Failure::negative(format!(
+                "{count} orders of the shop's {place} are pending: wait until they have ended, or use --cancel-pending, which cancels their rows in the database and closes their open payments at the gateways, but changes nothing at the shop"
+            )))
+        }
+        LocationReset::Done(cancelled) => {
+            let rows = if cancelled > 0 {
+                format!("; {cancelled} rows about pending orders were cancelled")
+            } else {
+                String::new()
+            };
+            print(format_args!(
+                "the location of orders was reset: the next process that starts registers its own{rows}"
+            ));
+            Ok(())
+        }
+    }
+}
+
+async fn verify(shop: &ShopSettings, json: bool) -> Result<(), Failure> {
+    let Some(settings) = shop.service()? else {
+        return Err(Failure::settings(
+            "this command needs --shop-url (OVERDUE_SHOP_URL) and OVERDUE_SHOP_SECRET".to_owned(),
+        ));
+    };
+    let environment = Environment::system(settings.call_timeout).map_err(Failure::settings)?;
+    report(&remote::verify(&settings, &environment).await, json)
+}
+
+/// Prints the results of checks. Fails if a check failed or was skipped.
+pub(super) fn report(checks: &[Check], json: bool) -> Result<(), Failure> {
+    if json {
+        print_json(&checks)?;
+    } else {
+        print(table(checks));
+    }
+    let count = |matches: fn(&Verdict) -> bool| checks.iter().filter(|check| matches(&check.verdict)).count();
+    let failed = count(|verdict| matches!(verdict, Verdict::Failed(_)));
+    let skipped = count(|verdict| matches!(verdict, Verdict::Skipped(_)));
+    let omitted = count(|verdict| matches!(verdict, Verdict::NotOffered(_)));
+    let passed = checks.len() - failed - skipped - omitted;
+    let omitted = if omitted > 0 { format!(", {omitted} of optional calls were omitted") } else { String::new() };
+    let summary = format!("{passed} checks passed, {failed} failed, {skipped} were skipped{omitted}");
+    if failed + skipped > 0 {
+        return Err(Failure::negative(summary));
+    }
+    if !json {
+        print(summary);
+    }
+    Ok(())
+}
+
+fn table(checks: &[Check]) -> Table {
+    let mut table = Table::new();
+    table.load_preset(presets::NOTHING).set_header(["check", "rule", "verdict"]);
+    for Check { name, rule, verdict } in checks {
+        let verdict = match verdict {
+            Verdict::Passed => "passed".to_owned(),
+            Verdict::Failed(why) => format!("FAILED: {}", escape(why)),
+            Verdict::Skipped(why) => format!("skipped: {}", escape(why)),
+            Verdict::NotOffered(why) => format!("omitted: {}", escape(why)),
+        };
+        table.add_row([name.as_str(), rule, &verdict]);
+    }
+    table
+}

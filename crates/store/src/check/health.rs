@@ -1,0 +1,131 @@
+//! Counts of what waits for too long, and missing indexes.
+
+use database::Client;
+
+use crate::StoreError;
+use crate::sql::query_value;
+
+/// Indexes that frequent statements need, with the consequence if one is missing. A shop's own tables need indexes on
+/// the same columns.
+const INDEXES: [(&str, &str); 20] = [
+    ("orders_pending_by_deadline", "the sweep and the metrics read all orders"),
+    ("outbox_timeouts", "the timeouts of new orders wait behind events"),
+    ("outbox_events", "queries for events also scan all timeouts"),
+    ("outbox_refused", "queries for refused events scan all other events"),
+    ("payments_by_trade", "notifications are slow to find their order"),
+    ("payments_by_transaction", "one payment could pay two orders"),
+    ("payments_by_combined", "payments of several orders are slow to find"),
+    ("payments_to_ask", "the sweep reads all payments to find the open ones"),
+    ("refunds_to_follow_up", "refunds are slow to find"),
+    ("refunds_by_order", "the refunds of an order are slow to find"),
+    ("refunds_by_age", "refunds are slow to list"),
+    ("refunds_needing_person", "the console and the metrics read all refunds"),
+    ("order_trail_by_age", "old steps of orders are slow to delete"),
+    ("timers_armed_by_due", "the sweep and the metrics read all timers"),
+    ("timers_by_subject", "the timers of an order are slow to find"),
+    ("timers_ended", "old timers are slow to delete"),
+    ("reminders_to_send", "reminders that are due are slow to find"),
+    ("order_options_to_look_at", "the reminders of single orders are slow to find"),
+    ("parked_held", "parked messages are slow to count"),
+    ("api_requests_by_age", "old API responses are slow to delete"),
+];
+
+/// Returns the number of orders that are pending a minute or more after their deadline: messages and sweep have missed
+/// them or cannot settle them. Orders with a payment at a gateway do not count, because they may have to wait. The
+/// sweep counts these as stuck.
+///
+/// # Errors
+/// [`StoreError`] if the database cannot be queried.
+pub async fn orders_past_deadline(client: &Client) -> Result<i64, StoreError> {
+    query_value(
+        client,
+        "select count(*) from orders o
+         where status = 'pending' and payment_deadline < statement_timestamp() - interval '1 minute'
+           and payment_deadline >= coalesce((select held_before from order_book where is_only), '-infinity')
+           and not exists (select 1 from payments p where p.order_id = o.id collate \"C\" and p.gateway <> 'none')",
+        &[],
+    )
+    .await
+}
+
+/// Returns the number of orders that are pending ten minutes after their deadline, because their gateway has not
+/// reported whether they are paid.
+///
+/// # Errors
+/// [`StoreError`] if the database cannot be queried.
+pub async fn orders_unclear_at_gateway(client: &Client) -> Result<i64, StoreError> {
+    query_value(
+        client,
+        "select count(*) from orders o
+         where o.status = 'pending' and o.payment_deadline < statement_timestamp() - interval '10 minutes'
+           and o.payment_deadline >= coalesce((select held_before from order_book where is_only), '-infinity')
+           and exists (select from payments p where p.order_id = o.id collate \"C\" and p.gateway <> 'none')",
+        &[],
+    )
+    .await
+}
+
+/// Returns the number of timers that are armed a minute or more after they were due: messages and sweep have missed
+/// them or cannot fire them.
+///
+/// # Errors
+/// [`StoreError`] if the database cannot be queried.
+pub async fn timers_past_due(client: &Client) -> Result<i64, StoreError> {
+    let past = "select count(*) from timers
+                where state = 'armed' and due_at < statement_timestamp() - interval '1 minute'
+                  and changed_at < statement_timestamp() - interval '1 minute'";
+    query_value(client, past, &[]).await
+}
+
+/// Returns the number of refunds that need a person.
+///
+/// # Errors
+/// [`StoreError`] if the database cannot be queried.
+pub async fn refunds_needing_person(client: &Client) -> Result<i64, StoreError> {
+    query_value(client, "select count(*) from refunds where state = 'needs_person'", &[]).await
+}
+
+/// Returns the number of refunds that their gateway has not accepted for an hour or more.
+///
+/// # Errors
+/// [`StoreError`] if the database cannot be queried.
+pub async fn refunds_waiting(client: &Client) -> Result<i64, StoreError> {
+    let waiting = "select count(*) from refunds
+         where state = 'requested' and coalesce(retried_at, created_at) < statement_timestamp() - interval '1 hour'";
+    query_value(client, waiting, &[]).await
+}
+
+/// Returns the number of parked messages that wait for a person. The metrics need it every ten seconds, so it is
+/// counted by index, which the filters of [`ParkedTable::count`](crate::ParkedTable::count) prevent.
+///
+/// # Errors
+/// [`StoreError`] if the database cannot be queried.
+pub async fn parked_messages(client: &Client) -> Result<i64, StoreError> {
+    query_value(client, "select count(*) from parked where state = 'held'", &[]).await
+}
+
+/// Returns missing and invalid indexes with the consequences.
+///
+/// # Errors
+/// [`StoreError`] if the database cannot be queried.
+pub async fn missing_indexes(client: &Client) -> Result<Vec<(&'static str, &'static str)>, StoreError> {
+    let usable: Vec<String> = query_value(
+        client,
+        "select coalesce(array_agg(c.relname::text), '{}') from pg_index i join pg_class c on c.oid = i.indexrelid
+         where i.indisvalid and i.indisready and c.relnamespace = (select relnamespace from pg_class where oid = 'outbox'::regclass)",
+        &[],
+    )
+    .await?;
+    // Indexes of partitioned tables and of a shop's own tables have other names.
+    let own_orders: bool = query_value(
+        client,
+        "select coalesce((select relkind = 'r' from pg_class where oid = to_regclass('orders')), false)",
+        &[],
+    )
+    .await?;
+    let missing = |(index, _): &(&str, &str)| {
+        let elsewhere = index.starts_with("orders") && !own_orders;
+        !elsewhere && !usable.iter().any(|name| name == index)
+    };
+    Ok(INDEXES.into_iter().filter(missing).collect())
+}

@@ -1,0 +1,221 @@
+//! Frequent look-ups without an index. The tables may be the shop's own, behind views whose columns are expressions, so
+//! the check reads query plans.
+
+use database::{Client, ClientWrapper};
+use serde_json::Value;
+use tokio_postgres::SimpleQueryMessage;
+use tokio_postgres::error::SqlState;
+
+use crate::StoreError;
+use crate::sql::{is_connection_error, query_value};
+
+/// Look-up that happens for every order and has no index.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SlowLookup {
+    /// Table or view of the look-up, with the column.
+    pub column: String,
+    /// Table that is read as a whole.
+    pub table: String,
+    /// Approximate number of its rows, or `None` if PostgreSQL has not counted them yet.
+    pub rows: Option<i64>,
+    /// Statement that creates the index, or the reason why PostgreSQL cannot create one.
+    pub advice: String,
+}
+
+/// Tables and columns of the look-ups by ID for each batch.
+const LOOKUPS: [(&str, &str); 6] = [
+    ("orders", "id"),
+    ("order_items", "order_id"),
+    ("inventory", "sku_id"),
+    ("order_log", "order_id"),
+    ("payments", "order_id"),
+    ("idempotency_keys", "key"),
+];
+
+/// Condition of a look-up by ID, as `explain` writes it.
+const CONDITION: &str = " = ANY ('{a,b}'::text[])";
+
+/// Query of the sweep for overdue orders, the oldest first.
+const OVERDUE: &str =
+    "select from orders where status = 'pending' and payment_deadline < now() order by payment_deadline, id limit 1";
+
+/// Columns of the index for [`OVERDUE`].
+const OVERDUE_COLUMNS: [&str; 3] = ["status", "payment_deadline", "id"];
+
+/// Scan of a whole table.
+struct Scan {
+    /// Quoted name of the table with its schema.
+    table: String,
+    rows: Option<i64>,
+    alias: String,
+    filter: String,
+    /// Output columns as expressions over the table.
+    output: Vec<String>,
+}
+
+/// Returns the frequent look-ups without an index. `client` must have connections for settling
+/// ([`database::Purpose::Settle`]), on which PostgreSQL scans a whole table only if there is no other way, however
+/// small the table is.
+///
+/// # Errors
+/// [`StoreError`] if the database cannot be queried.
+pub async fn slow_lookups(client: &Client) -> Result<Vec<SlowLookup>, StoreError> {
+    let mut slow = Vec::new();
+    for (relation, column) in LOOKUPS {
+        let lookup = format!("select from {relation} where {column}{CONDITION}");
+        if let Some(scan) = largest_scan(client, &lookup).await? {
+            let expression = compared_expression(&scan.filter, &scan.alias).unwrap_or_else(|| column.to_owned());
+            slow.push(scan.without_index(client, format!("{relation}.{column}"), &[expression]).await?);
+        }
+    }
+    if let Some(scan) = largest_scan(client, OVERDUE).await? {
+        let columns = format!("select {} from orders", OVERDUE_COLUMNS.join(", "));
+        let whole = largest_scan(client, &columns).await?.filter(|whole| whole.output.len() == OVERDUE_COLUMNS.len());
+        let expressions = whole.map_or_else(|| OVERDUE_COLUMNS.map(str::to_owned).to_vec(), |whole| whole.output);
+        slow.push(scan.without_index(client, "orders.payment_deadline".to_owned(), &expressions).await?);
+    }
+    Ok(slow)
+}
+
+impl Scan {
+    async fn without_index(
+        self,
+        client: &Client,
+        column: String,
+        expressions: &[String],
+    ) -> Result<SlowLookup, StoreError> {
+        let expressions: Vec<String> = expressions.iter().map(|expression| format!("({expression})")).collect();
+        let (table, expressions) = (self.table, expressions.join(", "));
+        let advice = match can_be_indexed(client, &table, &expressions).await? {
+            true => format!("run `create index concurrently on {table} ({expressions})`"),
+            false => format!(
+                "PostgreSQL cannot create an index on `{expressions}`, because the expression depends on settings of the session. Change the view, then repeat this check: \
+                 a time with `pay_until at time zone 'UTC'`, or `(created_at at time zone 'UTC' + interval '30 minutes') at time zone 'UTC'`; a text with \
+                 `||`, `lpad` and `::text` in place of `concat`, `format` and `to_char`"
+            ),
+        };
+        Ok(SlowLookup { column, table, rows: self.rows, advice })
+    }
+}
+
+/// Returns true if PostgreSQL can create this index. The attempt uses an empty temporary copy of the table.
+async fn can_be_indexed(client: &Client, table: &str, expressions: &str) -> Result<bool, StoreError> {
+    let attempt = format!(
+        "create temporary table overdue_copy (like {table}) on commit drop; create index on overdue_copy ({expressions})"
+    );
+    let is_refused = |error: &tokio_postgres::Error| error.code() == Some(&SqlState::INVALID_OBJECT_DEFINITION);
+    // Statements that are sent together are one transaction, which drops the copy. If no copy can be created, the index
+    // counts as possible.
+    let attempt = async |client: &mut ClientWrapper| {
+        Ok(client.batch_execute(&attempt).await.is_err_and(|error| is_refused(&error)))
+    };
+    Ok(!client.within(is_connection_error, attempt).await?)
+}
+
+/// Returns the scan of the largest table that this query reads as a whole.
+async fn largest_scan(client: &Client, query: &str) -> Result<Option<Scan>, StoreError> {
+    let plan = plan(client, query).await?;
+    let (mut scans, mut largest) = (Vec::new(), None::<Scan>);
+    whole_scans(&plan, &mut scans);
+    for scan in scans {
+        let text = |field: &str| scan[field].as_str().unwrap_or_default().to_owned();
+        let (schema, name, alias) = (text("Schema"), text("Relation Name"), text("Alias"));
+        let count = "select nullif(reltuples, -1)::bigint from pg_class join pg_namespace n on n.oid = relnamespace
+                     where nspname = $1::text and relname = $2::text";
+        let rows: Option<i64> = query_value(client, count, &[&schema, &name]).await?;
+        if largest.as_ref().is_some_and(|largest| rows < largest.rows) {
+            continue;
+        }
+        let table = query_value(client, "select format('%I.%I', $1::text, $2::text)", &[&schema, &name]).await?;
+        let output = scan["Output"].as_array().into_iter().flatten().filter_map(Value::as_str);
+        let output = output.map(|expression| without_alias(expression, &alias)).collect();
+        largest = Some(Scan { table, rows, filter: text("Filter"), alias, output });
+    }
+    Ok(largest)
+}
+
+/// Returns the plan of a query from `explain`. The simple protocol runs both statements in one transaction, and
+/// returns all values as texts.
+async fn plan(client: &Client, query: &str) -> Result<Value, StoreError> {
+    // In a table of a few rows, reading all of a covering index is cheaper than using the right one.
+    let explain = format!("set local enable_indexonlyscan = off; explain (format json, verbose) {query}");
+    let messages = client.within(is_connection_error, async |client| client.simple_query(&explain).await).await?;
+    let text: String = messages
+        .iter()
+        .filter_map(|message| match message {
+            SimpleQueryMessage::Row(row) => row.get(0),
+            _ => None,
+        })
+        .collect();
+    serde_json::from_str(&text)
+        .map_err(|error| StoreError::Refused(format!("the plan of a look-up is not JSON: {error}")))
+}
+
+/// Adds the nodes of a plan that scan a whole table or index.
+fn whole_scans<'p>(plan: &'p Value, found: &mut Vec<&'p Value>) {
+    let is_whole = |kind: &str| match kind {
+        "Seq Scan" => true,
+        "Index Scan" | "Index Only Scan" => plan["Index Cond"].is_null(),
+        _ => false,
+    };
+    match plan {
+        Value::Array(parts) => parts.iter().for_each(|part| whole_scans(part, found)),
+        Value::Object(node) if node.get("Node Type").and_then(Value::as_str).is_some_and(is_whole) => found.push(plan),
+        Value::Object(node) => node.values().for_each(|part| whole_scans(part, found)),
+        _ => {}
+    }
+}
+
+/// Returns the expression that a filter compares with the IDs, such as `(id)::text` for
+/// `(t.is_live AND ((t.id)::text = ANY ('{a,b}'::text[])))`.
+fn compared_expression(filter: &str, alias: &str) -> Option<String> {
+    let before = &filter[..filter.find(CONDITION)?];
+    // The expression starts after the last parenthesis that is still open.
+    let mut closed = 0;
+    let begins = before.char_indices().rev().find_map(|(at, character)| {
+        match character {
+            ')' => closed += 1,
+            '(' if closed == 0 => return Some(at + 1),
+            '(' => closed -= 1,
+            _ => {}
+        }
+        None
+    })?;
+    Some(without_alias(&before[begins..], alias))
+}
+
+fn without_alias(expression: &str, alias: &str) -> String {
+    expression.replace(&format!("{alias}."), "")
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_index_is_on_the_compared_expression() {
+        let cases = [
+            ("((t.id)::text = ANY ('{a,b}'::text[]))", Some("(id)::text")),
+            ("(t.id = ANY ('{a,b}'::text[]))", Some("id")),
+            ("((t.gone_at IS NULL) AND ((t.id)::text = ANY ('{a,b}'::text[])))", Some("(id)::text")),
+            ("((t.kind = ANY ('{x,y}'::text[])) AND (t.id = ANY ('{a,b}'::text[])))", Some("id")),
+            ("(t.id > 7)", None),
+        ];
+        for (filter, compared) in cases {
+            assert_eq!(compared_expression(filter, "t").as_deref(), compared, "{filter}");
+        }
+    }
+
+    #[test]
+    fn scans_of_whole_tables_are_found_at_any_depth() {
+        let plan = json!([{ "Plan": { "Node Type": "Append", "Plans": [
+            { "Node Type": "Index Scan", "Index Cond": "(id = 1)" }, { "Node Type": "Seq Scan", "Alias": "t" },
+            { "Node Type": "Index Only Scan", "Alias": "u" }
+        ] } }]);
+        let mut found = Vec::new();
+        whole_scans(&plan, &mut found);
+        assert_eq!(found.iter().map(|scan| &scan["Alias"]).collect::<Vec<_>>(), ["t", "u"]);
+    }
+}

@@ -1,0 +1,139 @@
+//! Findings about views over a shop's own tables: columns that cannot be updated, duplicate keys, and statuses that are
+//! misspelled or all unknown.
+
+use database::{Client, ClientWrapper};
+use order::OrderStatus;
+use tokio_postgres::error::SqlState;
+
+use crate::sql::{is_connection_error, query_value};
+use crate::{Flaw, StoreError};
+
+/// Begins the transaction of a check. The time limit is short, because there may be no index for the query.
+const BEGIN: &str = "begin read only; set local statement_timeout = '2s'";
+
+/// Columns that closing or paying an order updates.
+const WRITTEN_COLUMNS: [(&str, &str); 6] = [
+    ("orders", "status"),
+    ("orders", "closed_at"),
+    ("orders", "paid_at"),
+    ("orders", "transaction_id"),
+    ("inventory", "available"),
+    ("inventory", "reserved"),
+];
+
+/// Finds an order ID with several rows, among the orders that are due next.
+const DUPLICATE_ORDER: &str = "select o.id::text
+    from (select distinct id from (select id from orders where status = 'pending' order by payment_deadline, id limit 1000) due) due
+    join orders o on o.id = due.id group by o.id having count(*) > 1 limit 1";
+
+/// Finds a SKU with several rows.
+const DUPLICATE_SKU: &str = "select sku_id::text from (select sku_id from inventory limit 100000) s group by sku_id having count(*) > 1 limit 1";
+
+/// Returns each status once. With an index that begins with the status, this reads few rows.
+const STATUSES: &str = "with recursive found (status) as (
+        (select min(status::text) from orders)
+        union all
+        select (select min(o.status::text) from orders o where o.status::text > f.status) from found f where f.status is not null
+    )
+    select status from found where status is not null limit 50";
+
+/// Returns flaws of the views `orders` and `inventory`. The rows of tables with a primary key are not checked.
+///
+/// # Errors
+/// [`StoreError`] if the database cannot be queried.
+pub async fn view_flaws(client: &Client) -> Result<Vec<Flaw>, StoreError> {
+    let mut flaws = Vec::new();
+    for (view, column) in WRITTEN_COLUMNS {
+        if is_read_only(client, view, column).await? {
+            let advice = "show a plain column of one table, or give the view an `instead of update` trigger, as in \
+                          docs/own-tables.md#other-names-of-statuses";
+            let problem = "cannot be updated through the view, so closing or paying an order fails";
+            flaws.push(Flaw::new(format!("{view}.{column}"), problem, advice));
+        }
+    }
+    if !has_key(client, "orders", "id").await? {
+        if let Some(id) = texts(client, DUPLICATE_ORDER).await?.first() {
+            let problem = format!("is not unique: there is more than one order {id:?}, and none of them is closed");
+            let advice = "make the view return a unique ID, such as `store || '-' || number`, the same in order_items and in what \
+                          you publish, with an index on that expression; docs/own-tables.md has an example";
+            flaws.push(Flaw::new("orders.id", problem, advice));
+        }
+        flaws.extend(status_flaw(&texts(client, STATUSES).await?));
+    }
+    if !has_key(client, "inventory", "sku_id").await?
+        && let Some(sku) = texts(client, DUPLICATE_SKU).await?.first()
+    {
+        let problem = format!("is not unique: there is more than one row for {sku:?}, and no order with it is closed");
+        let advice = "make the view return one row per SKU: of one warehouse, or with the warehouse in the SKU (`warehouse || '/' || sku`), the \
+                      same in order_items";
+        flaws.push(Flaw::new("inventory.sku_id", problem, advice));
+    }
+    Ok(flaws)
+}
+
+fn status_flaw(statuses: &[String]) -> Option<Flaw> {
+    let flaw = |problem, advice: &str| Some(Flaw::new("orders.status", problem, advice));
+    let is_misspelled =
+        |status: &&String| status.parse::<OrderStatus>().is_err() && OrderStatus::like(status).is_some();
+    let advice = "write pending, paid, cancelled and closed exactly like this, or translate them as in docs/own-tables.md#other-names-of-statuses";
+    if let Some(status) = statuses.iter().find(is_misspelled) {
+        return flaw(format!("is {status:?} for some orders: they are never closed"), advice);
+    }
+    let are_all_unknown = !statuses.is_empty() && statuses.iter().all(|status| status.parse::<OrderStatus>().is_err());
+    let found = || statuses.iter().take(5).map(|status| format!("{status:?}")).collect::<Vec<_>>().join(", ");
+    if are_all_unknown {
+        flaw(format!("has no known status, only {}: no order is ever closed", found()), advice)
+    } else {
+        None
+    }
+}
+
+/// Returns true if PostgreSQL cannot update this column of a view. The update is only prepared, which needs no right.
+async fn is_read_only(client: &Client, view: &str, column: &str) -> Result<bool, StoreError> {
+    let update = format!("update {view} set {column} = {column}");
+    let refusals = [SqlState::FEATURE_NOT_SUPPORTED, SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE];
+    let prepare = async |client: &mut ClientWrapper| {
+        Ok(client.prepare(&update).await.is_err_and(|error| error.code().is_some_and(|code| refusals.contains(code))))
+    };
+    Ok(client.within(is_connection_error, prepare).await?)
+}
+
+/// Returns true if a unique index of the table covers just this column.
+async fn has_key(client: &Client, table: &str, column: &str) -> Result<bool, StoreError> {
+    let key = "select exists (
+        select from pg_index i join pg_attribute a on a.attrelid = i.indrelid and a.attnum = i.indkey[0]
+        where i.indrelid = to_regclass($1) and i.indisunique and i.indnkeyatts = 1 and i.indpred is null and a.attname = $2)";
+    query_value(client, key, &[&table, &column]).await
+}
+
+/// Returns the texts that a query finds, or nothing if it takes too long.
+async fn texts(client: &Client, query: &str) -> Result<Vec<String>, StoreError> {
+    let found = client.within(is_connection_error, async |client: &mut ClientWrapper| {
+        client.batch_execute(BEGIN).await?;
+        let rows = client.query(query, &[]).await;
+        client.batch_execute("rollback").await?;
+        match rows {
+            Ok(rows) => rows.iter().map(|row| row.try_get(0)).collect(),
+            Err(error) if error.code() == Some(&SqlState::QUERY_CANCELED) => Ok(Vec::new()),
+            Err(error) => Err(error),
+        }
+    });
+    Ok(found.await?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn misspelled_statuses_are_flaws_and_further_statuses_are_not() {
+        let problem = |statuses: &[&str]| {
+            let statuses: Vec<String> = statuses.iter().map(|status| (*status).to_owned()).collect();
+            status_flaw(&statuses).map(|flaw| flaw.problem)
+        };
+        assert_eq!(problem(&["closed", "paid", "pending", "shipped"]), None);
+        assert_eq!(problem(&[]), None);
+        assert!(problem(&["PENDING", "closed", "pending"]).unwrap().contains("\"PENDING\""));
+        assert!(problem(&["awaiting", "shipped"]).unwrap().contains("no known status"));
+    }
+}

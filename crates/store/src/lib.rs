@@ -1,0 +1,48 @@
+//! Loads orders, closes them at their deadline and records their payments, in PostgreSQL. The worker does this through
+//! the interface [`OrderStore`], which the crate `remote` also implements for orders in a service of the shop.
+//! Everything else that Overdue stores in its database is here, too.
+//!
+//! Begin with `orders/order_store.rs`, the interface. Then read `orders/postgres/settle`, which closes orders.
+//!
+//! | folder | topic |
+//! | --- | --- |
+//! | `orders` | the interface, its implementation in PostgreSQL, and rows about remote orders |
+//! | `timers` | deadlines without an order |
+//! | `reminders` | reminders before the deadline |
+//! | `money` | gateways, trades and refunds |
+//! | `parked` | messages that wait for a person |
+//! | `mode` | whether the deployment watches or closes |
+//! | `watch` | what it would have done while it watched |
+//! | `check` | checks for doctor, audit and metrics |
+//! | `monitoring` | data for the console: processes, steps of orders, actions of operators |
+//! | `registered_services`, `table_places` | what belongs to this database, and not to a copy of it |
+//! | `sql` | errors, and helpers for all statements |
+
+mod check;
+mod mode;
+mod money;
+mod monitoring;
+mod orders;
+mod parked;
+mod registered_services;
+mod reminders;
+mod sql;
+mod stopped_endpoints;
+mod table_places;
+mod timers;
+mod watch;
+
+pub use check::*;
+pub use database::ServerTime;
+pub use mode::*;
+pub use money::*;
+pub use monitoring::*;
+pub use orders::*;
+pub use parked::*;
+pub use registered_services::{ServiceKind, claim_registrations, register_services};
+pub use reminders::{DueReminder, ReminderAction, ReminderSearch, Reminders};
+pub use sql::StoreError;
+pub use stopped_endpoints::{StoppedEndpoint, StoppedEndpoints};
+pub use table_places::{TablePlace, foreign_owner, table_places};
+pub use timers::*;
+pub use watch::*;

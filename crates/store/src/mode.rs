@@ -1,0 +1,130 @@
+//! Mode of a deployment, which either watches or closes, and the switch between the two.
+
+use std::time::Duration;
+
+use database::Client;
+use serde::Serialize;
+use time::OffsetDateTime;
+
+use crate::StoreError;
+use crate::sql::{DatabaseClock, is_connection_error, query_rows};
+
+/// Mode of a deployment, on which all its processes agree.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Mode {
+    /// Overdue settles orders.
+    Closing,
+    /// Overdue records what it would do.
+    Watching,
+}
+
+/// Present or last watch of a deployment.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct WatchPeriod {
+    /// Start of the watch.
+    #[serde(with = "time::serde::rfc3339")]
+    pub begun_at: OffsetDateTime,
+    /// Time of the switch to closing. `None` means that the deployment watches.
+    #[serde(with = "time::serde::rfc3339::option")]
+    pub ended_at: Option<OffsetDateTime>,
+    /// Number of pending orders that were due within [`CATCH_UP`] before the switch to closing.
+    pub closed_at_once: Option<i64>,
+    /// Number of older ones, which were held.
+    pub held: Option<i64>,
+    /// True if Overdue had settled no order when the watch began.
+    #[serde(skip)]
+    pub is_first: bool,
+    /// True if the orders that were pending at the last switch have got their timeouts.
+    #[serde(skip)]
+    pub is_armed: bool,
+    /// True if the watch has listed all pending orders at least once.
+    #[serde(skip)]
+    pub is_listed: bool,
+    /// Reason why the database user of the sweep could not close orders.
+    #[serde(skip)]
+    pub closing_problem: Option<String>,
+}
+
+/// Time before a switch within which overdue orders close without a decision of the operator, as
+/// `overdue_end_watch` has it.
+pub const CATCH_UP: Duration = Duration::from_hours(1);
+
+/// Reason for which a change is refused during a watch, as `overdue_refuse_while_watching` has it.
+pub const WATCHING: &str =
+    "Overdue only watches, and changes no order, stock, payment or refund: docs/deploy.md describes how to switch over";
+
+/// Statement that lets its transaction pass the guard of the watch.
+pub(crate) const UNGUARDED: &str = "set local overdue.is_program = off";
+
+/// Time limit of a switch, which may have to read all pending orders.
+const SWITCH_MAX: Duration = Duration::from_mins(10);
+
+impl Mode {
+    /// Returns the mode of the deployment.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database cannot be queried.
+    pub async fn of(client: &Client) -> Result<Self, StoreError> {
+        Ok(watch_period(client).await?.map_or(Self::Closing, |period| period.mode()))
+    }
+}
+
+impl WatchPeriod {
+    /// Returns the mode of the deployment.
+    #[must_use]
+    pub fn mode(&self) -> Mode {
+        if self.ended_at.is_none() { Mode::Watching } else { Mode::Closing }
+    }
+
+    /// Returns the earliest deadline of the orders that Overdue takes on since the last switch.
+    #[must_use]
+    pub fn first_deadline(&self) -> OffsetDateTime {
+        self.ended_at.unwrap_or(self.begun_at) - CATCH_UP
+    }
+}
+
+/// Returns the present or last watch, or `None` if the deployment has never watched.
+///
+/// # Errors
+/// [`StoreError`] if the database cannot be queried.
+pub async fn watch_period(client: &Client) -> Result<Option<WatchPeriod>, StoreError> {
+    let find = "select begun_at, ended_at, closed_at_once, held, is_first, armed_at is not null as is_armed,
+                       listed_at is not null as is_listed, closing_problem
+                from watch_mode where is_only";
+    let Some(row) = query_rows(client, find, &[]).await?.pop() else { return Ok(None) };
+    Ok(Some(WatchPeriod {
+        begun_at: row.try_get("begun_at")?,
+        ended_at: row.try_get("ended_at")?,
+        closed_at_once: row.try_get("closed_at_once")?,
+        held: row.try_get("held")?,
+        is_first: row.try_get("is_first")?,
+        is_armed: row.try_get("is_armed")?,
+        is_listed: row.try_get("is_listed")?,
+        closing_problem: row.try_get("closing_problem")?,
+    }))
+}
+
+/// Switches the deployment to this mode. Returns false, and changes nothing, while processes run in the other one,
+/// which are those with a heartbeat within `silent_after`.
+///
+/// # Errors
+/// [`StoreError`] if the database cannot be changed, or if the clocks differ.
+pub async fn switch_mode(client: &Client, mode: Mode, silent_after: Duration) -> Result<bool, StoreError> {
+    // By a wrong clock, living processes could count as silent, and the wrong orders would be held.
+    DatabaseClock::default().query(client).await?;
+    let (watches, silent_s) = (mode == Mode::Watching, silent_after.as_secs_f64());
+    let client = client.clone().answering_within(SWITCH_MAX);
+    loop {
+        let switched = client.within(is_connection_error, async |client| {
+            let transaction = client.transaction().await?;
+            transaction.batch_execute("set local statement_timeout = 0").await?;
+            let switch = "select overdue_switch_mode($1, $2 * interval '1 second')";
+            let is_switched = transaction.query_one(switch, &[&watches, &silent_s]).await?.try_get(0)?;
+            transaction.commit().await.map(|()| is_switched)
+        });
+        // The first watch adds its triggers first, each in a transaction of its own.
+        if let Some(is_switched) = switched.await? {
+            return Ok(is_switched);
+        }
+    }
+}

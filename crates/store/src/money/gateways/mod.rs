@@ -1,0 +1,138 @@
+//! Gateways that all processes share. If one process queries a gateway before it closes an order, every process must.
+//! The database therefore stores the default gateway and the account behind each gateway's name, and processes compare
+//! their settings with it (`register`). `change` replaces and removes accounts.
+//!
+//! A trade belongs to the account where it began. An account that was replaced therefore becomes a gateway of its own,
+//! with a name such as `wechat@merchant 1900009191`, and keeps its open trades.
+
+mod change;
+mod register;
+
+use database::Client;
+use serde::Serialize;
+use time::OffsetDateTime;
+
+pub use self::change::{
+    OpenTrades, allow_other_account, disown_gateway, forget_gateway, give_up_gateway, open_trades,
+    record_default_trades, set_default_gateway, unrecorded_trades,
+};
+pub use self::register::{GatewayConflict, GatewayEntry, gateway_conflicts, register_gateways};
+use crate::sql::is_connection_error;
+use crate::{CircuitTarget, ProcessRow, StoreError, TablePlace, foreign_owner};
+
+/// Name that stands for no gateway.
+const NONE: &str = "none";
+
+/// Separates the name of a gateway from a replaced account.
+const ACCOUNT_SEPARATOR: char = '@';
+
+/// Registered gateway.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct RegisteredGateway {
+    /// Name of the gateway in the table `payments`.
+    pub name: String,
+    /// Account whose trades the gateway reports. `None` means that the next process with settings of the gateway
+    /// registers it.
+    pub account: Option<String>,
+    /// True if orders without a recorded payment are paid at this gateway.
+    pub is_default: bool,
+    /// Time of the registration.
+    #[serde(with = "time::serde::rfc3339")]
+    pub registered_at: OffsetDateTime,
+    /// Time at which another account replaced this one. It keeps the trades that were open then.
+    #[serde(with = "time::serde::rfc3339::option")]
+    pub replaced_at: Option<OffsetDateTime>,
+    /// True if nobody can query the account, so that an operator decides about its trades.
+    pub is_gone: bool,
+    /// Database that registered the account, as [`TablePlace::mark`] returns it. `None` if it is unknown.
+    pub owner: Option<String>,
+}
+
+impl RegisteredGateway {
+    /// Returns the database that registered the account if it is another one than that of the first place. This
+    /// database is then a copy, and must not use the account.
+    #[must_use]
+    pub fn foreign_owner(&self, places: &[TablePlace]) -> Option<String> {
+        foreign_owner(places, self.owner.as_deref()?)
+    }
+}
+
+/// Returns the gateway to which a name belongs: the name itself, or that of the gateway whose account was replaced.
+#[must_use]
+pub fn gateway_of(name: &str) -> &str {
+    name.split_once(ACCOUNT_SEPARATOR).map_or(name, |(gateway, _)| gateway)
+}
+
+/// Returns the name under which an account keeps its trades after it was replaced.
+#[must_use]
+pub fn replaced_gateway(gateway: &str, account: &str) -> String {
+    format!("{gateway}{ACCOUNT_SEPARATOR}{account}")
+}
+
+/// Returns all registered gateways.
+///
+/// # Errors
+/// [`StoreError`] if the database cannot be queried.
+pub async fn registered_gateways(client: &Client) -> Result<Vec<RegisteredGateway>, StoreError> {
+    let rows = client.within(is_connection_error, async |client| {
+        let all =
+            "select name, account, is_default, registered_at, replaced_at, is_gone, owner from gateways order by name";
+        client.query(&client.prepare_cached(all).await?, &[]).await
+    });
+    let gateway = |row: &tokio_postgres::Row| {
+        Ok(RegisteredGateway {
+            name: row.try_get("name")?,
+            account: row.try_get("account")?,
+            is_default: row.try_get("is_default")?,
+            registered_at: row.try_get("registered_at")?,
+            replaced_at: row.try_get("replaced_at")?,
+            is_gone: row.try_get("is_gone")?,
+            owner: row.try_get("owner")?,
+        })
+    };
+    Ok(rows.await?.iter().map(gateway).collect::<Result<_, tokio_postgres::Error>>()?)
+}
+
+/// Returns gateways that orders name but that are not registered, with the number of overdue orders that wait for each.
+///
+/// # Errors
+/// [`StoreError`] if the database cannot be queried.
+pub async fn unknown_gateways(client: &Client) -> Result<Vec<(String, i64)>, StoreError> {
+    let waiting = orders_at_gateways(client).await?.into_iter();
+    Ok(waiting.filter(|(.., is_registered)| !is_registered).map(|(name, orders, _)| (name, orders)).collect())
+}
+
+/// Returns registered gateways that no running worker or sweep has the settings of, with the number of overdue orders
+/// that wait for each.
+///
+/// # Errors
+/// [`StoreError`] if the database cannot be queried.
+pub async fn unserved_gateways(client: &Client, processes: &[ProcessRow]) -> Result<Vec<(String, i64)>, StoreError> {
+    let workers = || processes.iter().filter(|process| process.serves("worker") || process.serves("sweep"));
+    let is_served = |name: &str| {
+        let mut circuits = workers().flat_map(|worker| &worker.heartbeat.circuits);
+        circuits.any(|circuit| circuit.target == CircuitTarget::Gateway && circuit.name == name)
+    };
+    if workers().next().is_none() {
+        return Ok(Vec::new());
+    }
+    let waiting = orders_at_gateways(client).await?.into_iter();
+    let unserved = waiting.filter(|(name, _, is_registered)| *is_registered && !is_served(name));
+    Ok(unserved.map(|(name, orders, _)| (name, orders)).collect())
+}
+
+/// Returns the gateways of overdue orders, the number of these orders, and true if the gateway is registered.
+async fn orders_at_gateways(client: &Client) -> Result<Vec<(String, i64, bool)>, StoreError> {
+    let rows = client.within(is_connection_error, async |client| {
+        let waiting = "select p.gateway::text, count(distinct p.order_id), g.name is not null
+                       from payments p join orders o on o.id collate \"C\" = p.order_id
+                       left join gateways g on g.name = p.gateway
+                       where p.state = 'open' and p.gateway <> 'none' and o.status = 'pending'
+                         and o.payment_deadline < statement_timestamp()
+                         and g.is_gone is not true
+                       group by 1, 3 order by 2 desc, 1 limit 10";
+        client.query(&client.prepare_cached(waiting).await?, &[]).await
+    });
+    let gateway = |row: &tokio_postgres::Row| Ok((row.try_get(0)?, row.try_get(1)?, row.try_get(2)?));
+    Ok(rows.await?.iter().map(gateway).collect::<Result<_, tokio_postgres::Error>>()?)
+}

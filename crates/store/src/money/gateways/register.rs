@@ -1,0 +1,165 @@
+use std::time::Duration;
+
+use database::Client;
+
+use super::{NONE, RegisteredGateway, gateway_of, registered_gateways};
+use crate::sql::is_connection_error;
+use crate::{StoreError, TablePlace, table_places};
+
+/// Gateway in the settings of a process.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct GatewayEntry {
+    /// Name of the gateway in the table `payments`. A process that also has the settings of an account that was
+    /// replaced, or is to be, has an entry for it whose name is that of [`replaced_gateway`](super::replaced_gateway).
+    pub name: String,
+    /// Accounts whose trades the gateway reports. The first is registered, and the others count as the same account.
+    pub accounts: Vec<String>,
+    /// Format of trade numbers, as a regular expression and in words. `None` allows any number.
+    pub trade_numbers: Option<(String, String)>,
+    /// Accepted currencies, as a regular expression. `None` allows any currency.
+    pub currencies: Option<String>,
+}
+
+impl GatewayEntry {
+    /// Returns true if the entry is for an account that was replaced, or is to be.
+    fn is_previous(&self) -> bool {
+        gateway_of(&self.name) != self.name
+    }
+}
+
+/// Difference between the settings of a process and the registered gateways.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum GatewayConflict {
+    /// The gateway is registered for another account.
+    #[error(
+        "the gateway {name} is registered for {registered}, but this process is configured for {here}, which has different trades. Correct the settings. Or, if the account has changed, add the settings of the previous one as OVERDUE_PREVIOUS_…, or run `overdue gateway forget {name}`"
+    )]
+    Account {
+        /// Name of the gateway.
+        name: String,
+        /// Registered account.
+        registered: String,
+        /// Account in the settings.
+        here: String,
+    },
+    /// Another gateway is registered as the default.
+    #[error(
+        "orders without a row in `payments` are paid at {registered} for all processes, but the settings here have {here}. Set OVERDUE_GATEWAY={registered} or leave it out, or, for all processes, run `overdue gateway default {here}`"
+    )]
+    Default {
+        /// Registered default.
+        registered: String,
+        /// Default in the settings.
+        here: String,
+    },
+    /// The database is a copy of the one that registered the accounts.
+    #[error(
+        "this database is a copy of {owner} and contains its customers' payments, so it must not use the same accounts at payment gateways ({names}). If it has replaced the other database, as after a restore, run `overdue topology claim`. If it is a copy for tests, run `overdue gateway forget NAME --copy` for each gateway"
+    )]
+    Copy {
+        /// Names of the gateways.
+        names: String,
+        /// Database that registered the accounts.
+        owner: String,
+    },
+}
+
+/// Time limit for a change of account, which moves all open trades.
+const CHANGE_MAX: Duration = Duration::from_mins(10);
+
+/// Registers the gateways of a process's settings, and the default gateway for orders without a recorded payment,
+/// unless others are registered. `None` means that the process has no default. Returns the conflicts, about which
+/// nothing was changed.
+///
+/// An account replaces the registered one if the process has entries for both, or if an operator has allowed it.
+///
+/// # Errors
+/// [`StoreError`] if the database cannot be queried.
+pub async fn register_gateways(
+    client: &Client,
+    entries: &[GatewayEntry],
+    default: Option<&str>,
+) -> Result<Vec<GatewayConflict>, StoreError> {
+    let places = table_places(client).await?;
+    let registered = registered_gateways(client).await?;
+    let is_foreign = |entry: &&GatewayEntry| {
+        registered.iter().any(|gateway| gateway.name == entry.name && gateway.foreign_owner(&places).is_some())
+    };
+    for entry in entries.iter().filter(|entry| !entry.is_previous() && !is_foreign(entry)) {
+        let previous = entries.iter().filter(|other| other.is_previous() && gateway_of(&other.name) == entry.name);
+        let previous: Vec<&String> = previous.flat_map(|other| &other.accounts).collect();
+        register(client, entry, &previous, places.first()).await?;
+    }
+    if let Some(name) = default.filter(|name| *name != NONE) {
+        let first = client.within(is_connection_error, async |client| {
+            let set = "update gateways set is_default = true, default_since = clock_timestamp()
+                       where name = $1 and not exists (select from gateways where is_default)";
+            client.execute(set, &[&name]).await
+        });
+        first.await?;
+    }
+    Ok(conflicts(&registered_gateways(client).await?, &places, entries, default))
+}
+
+async fn register(
+    client: &Client,
+    entry: &GatewayEntry,
+    previous: &[&String],
+    place: Option<&TablePlace>,
+) -> Result<(), StoreError> {
+    let GatewayEntry { name, accounts, trade_numbers, currencies } = entry;
+    let (pattern, rule) = trade_numbers.clone().unzip();
+    let owner = place.map(TablePlace::mark);
+    let patient = client.clone().answering_within(CHANGE_MAX);
+    let registered = patient.within(is_connection_error, async |client| {
+        let transaction = client.transaction().await?;
+        transaction.batch_execute("set local statement_timeout = 0").await?;
+        let register = "select overdue_register_account($1, $2, $3, $4, $5, $6, $7)";
+        transaction.execute(register, &[name, accounts, &previous, &owner, &pattern, &rule, currencies]).await?;
+        transaction.commit().await
+    });
+    Ok(registered.await?)
+}
+
+/// Returns the conflicts between a process's settings and the registered gateways. Changes nothing.
+///
+/// # Errors
+/// [`StoreError`] if the database cannot be queried.
+pub async fn gateway_conflicts(
+    client: &Client,
+    entries: &[GatewayEntry],
+    default: Option<&str>,
+) -> Result<Vec<GatewayConflict>, StoreError> {
+    Ok(conflicts(&registered_gateways(client).await?, &table_places(client).await?, entries, default))
+}
+
+fn conflicts(
+    registered: &[RegisteredGateway],
+    places: &[TablePlace],
+    entries: &[GatewayEntry],
+    default: Option<&str>,
+) -> Vec<GatewayConflict> {
+    let (mut conflicts, mut copied) = (Vec::new(), (Vec::new(), None));
+    for gateway in registered {
+        let Some(account) = &gateway.account else { continue };
+        let Some(here) = entries.iter().find(|entry| entry.name == gateway.name) else { continue };
+        if let Some(owner) = gateway.foreign_owner(places) {
+            copied.0.push(gateway.name.as_str());
+            copied.1 = Some(owner);
+        } else if !here.accounts.contains(account) {
+            let (registered, here) = (account.clone(), here.accounts.join(" or "));
+            conflicts.push(GatewayConflict::Account { name: gateway.name.clone(), registered, here });
+        }
+    }
+    if let (names, Some(owner)) = copied {
+        conflicts.push(GatewayConflict::Copy { names: names.join(", "), owner });
+    }
+    let registered = registered.iter().find(|gateway| gateway.is_default).map(|gateway| gateway.name.as_str());
+    if let Some(here) = default
+        && here != registered.unwrap_or(NONE)
+    {
+        let registered = registered.unwrap_or(NONE).to_owned();
+        conflicts.push(GatewayConflict::Default { registered, here: here.to_owned() });
+    }
+    conflicts
+}

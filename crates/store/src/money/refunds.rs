@@ -1,0 +1,315 @@
+//! Table of refunds. The refunder claims refunds and records the result of each step. Operators list, retry and resolve
+//! them.
+
+use std::time::Duration;
+
+use database::Client;
+use order::{Money, OrderId};
+use serde::Serialize;
+use time::OffsetDateTime;
+use tokio_postgres::Row;
+use tokio_postgres::types::ToSql;
+
+use crate::StoreError;
+use crate::sql::{agreeing_array, is_connection_error};
+
+/// Refunds of payments that do not pay an order.
+#[derive(Clone)]
+pub struct Refunds {
+    client: Client,
+}
+
+/// Refund whose next step is due.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DueRefund {
+    /// Refund number, which all attempts share.
+    pub refund_no: String,
+    /// Order whose payment is refunded.
+    pub order_id: OrderId,
+    /// Name of the gateway.
+    pub gateway: String,
+    /// Number of the trade at the gateway.
+    pub trade_no: String,
+    /// Transaction that is refunded.
+    pub transaction_id: String,
+    /// Amount of the refund.
+    pub amount: Money,
+    /// Reason of the refund.
+    pub reason: String,
+    /// Next step.
+    pub step: RefundStep,
+    /// Attempts without a result since the last progress.
+    pub attempts: u32,
+    /// Time since the refund was recorded or, if a person had it retried, since then.
+    pub age: Duration,
+    /// True if the shop has marked the order as paid with this payment since. It must not go back then.
+    pub is_kept: bool,
+    /// True if the order had ended before the payment arrived, and no person has had the refund retried.
+    pub is_late: bool,
+}
+
+/// Step of a refund.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RefundStep {
+    /// Request the refund from the gateway.
+    Request,
+    /// Query whether the money has arrived.
+    Query,
+}
+
+/// Result of a step.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum RefundProgress {
+    /// The refund needs a further step after `wait`.
+    Again {
+        /// Next step.
+        step: RefundStep,
+        /// Attempts without a result, including this one.
+        attempts: u32,
+        /// Problem of this attempt, if any.
+        problem: Option<String>,
+        /// Time until the next step.
+        wait: Duration,
+    },
+    /// The money has arrived, at this time if the gateway reports it.
+    Succeeded(Option<OffsetDateTime>),
+    /// A person must decide, for this reason.
+    NeedsPerson(String),
+}
+
+/// Refund as it is stored.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct RefundRecord {
+    /// Refund number.
+    pub refund_no: String,
+    /// Order whose payment is refunded.
+    pub order_id: String,
+    /// Name of the gateway.
+    pub gateway: String,
+    /// Number of the trade at the gateway.
+    pub trade_no: String,
+    /// Transaction that is refunded, or `None` if the gateway did not report it.
+    pub transaction_id: Option<String>,
+    /// Amount in the smallest unit of the currency, or `None` if the gateway did not report it.
+    pub amount_minor: Option<i64>,
+    /// Currency code (ISO 4217).
+    pub currency: Option<String>,
+    /// Reason of the refund.
+    pub reason: String,
+    /// `requested`, `processing`, `succeeded` or `needs_person`.
+    pub state: String,
+    /// Last problem.
+    pub problem: Option<String>,
+    /// Attempts without a result since the last progress.
+    pub attempts: i32,
+    /// Time at which the refund was recorded.
+    #[serde(with = "time::serde::rfc3339")]
+    pub created_at: OffsetDateTime,
+    /// Time at which the money arrived.
+    #[serde(with = "time::serde::rfc3339::option")]
+    pub succeeded_at: Option<OffsetDateTime>,
+    /// True if the gateway has refunded money that could not be credited.
+    pub went_back: bool,
+    /// Report that the gateway has signed, if a person must read it.
+    pub said: Option<String>,
+    /// Time of the next attempt, unless the refund has ended.
+    #[serde(with = "time::serde::rfc3339")]
+    pub next_attempt_at: OffsetDateTime,
+}
+
+impl Refunds {
+    /// Returns the refunds of this database.
+    #[must_use]
+    pub fn new(client: Client) -> Self {
+        Self { client }
+    }
+
+    /// Claims refunds at these gateways whose next step is due. No other process claims them until the lease ends.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database cannot be queried.
+    pub async fn claim(
+        &self,
+        gateways: &[String],
+        count_max: i64,
+        lease: Duration,
+    ) -> Result<Vec<DueRefund>, StoreError> {
+        let rows = self.client.within(is_connection_error, async |client| {
+            let claim = client.prepare_cached(include_str!("claim_refunds.sql")).await?;
+            client.query(&claim, &[&gateways, &count_max, &lease.as_secs_f64(), &agreeing_array()]).await
+        });
+        let rows = rows.await?;
+        Ok(rows.iter().filter_map(|row| due_refund(row).transpose()).collect::<Result<_, _>>()?)
+    }
+
+    /// Records the result of a step, unless the refund has ended. Returns true if it was recorded.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database cannot be queried.
+    pub async fn record(&self, refund_no: &str, progress: &RefundProgress) -> Result<bool, StoreError> {
+        let (state, attempts, problem, wait, succeeded_at) = match progress {
+            RefundProgress::Again { step, attempts, problem, wait } => {
+                let state = if *step == RefundStep::Request { "requested" } else { "processing" };
+                let attempts = i32::try_from(*attempts).unwrap_or(i32::MAX);
+                (state, Some(attempts), problem.as_deref(), wait.as_secs_f64(), None)
+            }
+            RefundProgress::Succeeded(at) => ("succeeded", None, None, 0.0, *at),
+            RefundProgress::NeedsPerson(problem) => ("needs_person", None, Some(problem.as_str()), 0.0, None),
+        };
+        let recorded = self.client.within(is_connection_error, async |client| {
+            let record = client.prepare_cached(include_str!("record_refund.sql")).await?;
+            client
+                .query(&record, &[&refund_no, &state, &attempts, &problem, &wait, &succeeded_at, &agreeing_array()])
+                .await
+        });
+        Ok(!recorded.await?.is_empty())
+    }
+
+    /// Returns refunds, the newest first. `None` stands for any state.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database cannot be queried.
+    pub async fn list(&self, state: Option<&str>, count_max: i64) -> Result<Vec<RefundRecord>, StoreError> {
+        self.records(
+            "$1::text is null or state = $1 order by created_at desc, refund_no limit $2",
+            &[&state, &count_max],
+        )
+        .await
+    }
+
+    /// Returns refunds that need a person, the oldest first, starting after the refund with this time and number.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database cannot be queried.
+    pub async fn needing_person(
+        &self,
+        after: Option<(OffsetDateTime, &str)>,
+        count_max: i64,
+    ) -> Result<Vec<RefundRecord>, StoreError> {
+        let (at, refund_no) = after.unwrap_or((OffsetDateTime::UNIX_EPOCH, ""));
+        let condition =
+            "state = 'needs_person' and (created_at, refund_no) > ($1, $2) order by created_at, refund_no limit $3";
+        self.records(condition, &[&at, &refund_no, &count_max]).await
+    }
+
+    /// Returns the refunds of an order, the oldest first.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database cannot be queried.
+    pub async fn of_order(&self, id: &str) -> Result<Vec<RefundRecord>, StoreError> {
+        self.records("order_id = $1 order by created_at, refund_no limit 100", &[&id]).await
+    }
+
+    /// Returns a refund.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database cannot be queried.
+    pub async fn get(&self, refund_no: &str) -> Result<Option<RefundRecord>, StoreError> {
+        Ok(self.records("refund_no = $1", &[&refund_no]).await?.pop())
+    }
+
+    async fn records(&self, condition: &str, values: &[&(dyn ToSql + Sync)]) -> Result<Vec<RefundRecord>, StoreError> {
+        let rows = self.client.within(is_connection_error, async |client| {
+            let list = format!(
+                "select refund_no, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason, state, problem,
+                     attempts, created_at, succeeded_at, went_back, said, next_attempt_at
+                 from refunds where {condition}"
+            );
+            client.query(&list, values).await
+        });
+        Ok(rows.await?.iter().map(record).collect::<Result<_, _>>()?)
+    }
+
+    /// Requests a refund that needed a person again, under the same number. Returns false if no refund with this number
+    /// needs a person, or if its money could not be credited, so that there is nothing to request.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database cannot be queried.
+    pub async fn retry(&self, refund_no: &str) -> Result<bool, StoreError> {
+        let retried = self.client.within(is_connection_error, async |client| {
+            let retry = "update refunds
+                         set state = 'requested', attempts = 0, next_attempt_at = clock_timestamp(),
+                             retried_at = clock_timestamp(), updated_at = clock_timestamp()
+                         where refund_no = $1 and state = 'needs_person' and refund_no like 'overdue-%'";
+            client.execute(retry, &[&refund_no]).await
+        });
+        Ok(retried.await? == 1)
+    }
+
+    /// Requests all refunds again at once that needed a person or wait for their next attempt, as after the merchant
+    /// has deposited money at the gateway. Returns their number.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database cannot be queried.
+    pub async fn retry_all(&self) -> Result<u64, StoreError> {
+        let retried = self.client.within(is_connection_error, async |client| {
+            let retry = "update refunds
+                         set state = 'requested', next_attempt_at = clock_timestamp(), updated_at = clock_timestamp(),
+                             attempts = case state when 'requested' then attempts else 0 end,
+                             retried_at = case state when 'requested' then retried_at else clock_timestamp() end
+                         where state in ('needs_person', 'requested') and refund_no like 'overdue-%'";
+            client.execute(retry, &[]).await
+        });
+        Ok(retried.await?)
+    }
+
+    /// Marks a refund that needed a person as resolved, and stores the note. Returns false if no refund with this
+    /// number needs a person.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database cannot be queried.
+    pub async fn resolve(&self, refund_no: &str, note: &str) -> Result<bool, StoreError> {
+        let resolved = self.client.within(is_connection_error, async |client| {
+            let resolve = "update refunds
+                           set state = 'succeeded', succeeded_at = clock_timestamp(), updated_at = clock_timestamp(),
+                               problem = concat_ws('; ', problem, 'resolved by hand: ' || $2)
+                           where refund_no = $1 and state = 'needs_person'";
+            client.execute(resolve, &[&refund_no, &note]).await
+        });
+        Ok(resolved.await? == 1)
+    }
+}
+
+/// Returns the refund of a row, or `None` if the row has no valid order ID.
+fn due_refund(row: &Row) -> Result<Option<DueRefund>, tokio_postgres::Error> {
+    let Ok(order_id) = OrderId::new(row.try_get("order_id")?) else { return Ok(None) };
+    let step = match row.try_get("state")? {
+        "requested" => RefundStep::Request,
+        _ => RefundStep::Query,
+    };
+    Ok(Some(DueRefund {
+        refund_no: row.try_get("refund_no")?,
+        order_id,
+        gateway: row.try_get("gateway")?,
+        trade_no: row.try_get("trade_no")?,
+        transaction_id: row.try_get("transaction_id")?,
+        amount: Money { minor: row.try_get("amount_minor")?, currency: row.try_get("currency")? },
+        reason: row.try_get("reason")?,
+        step,
+        attempts: u32::try_from(row.try_get::<_, i32>("attempts")?).unwrap_or(0),
+        is_kept: row.try_get("is_kept")?,
+        is_late: row.try_get("is_late")?,
+        age: Duration::try_from_secs_f64(row.try_get("age_s")?).unwrap_or_default(),
+    }))
+}
+
+fn record(row: &Row) -> Result<RefundRecord, tokio_postgres::Error> {
+    Ok(RefundRecord {
+        refund_no: row.try_get("refund_no")?,
+        order_id: row.try_get("order_id")?,
+        gateway: row.try_get("gateway")?,
+        trade_no: row.try_get("trade_no")?,
+        transaction_id: row.try_get("transaction_id")?,
+        amount_minor: row.try_get("amount_minor")?,
+        currency: row.try_get("currency")?,
+        reason: row.try_get("reason")?,
+        state: row.try_get("state")?,
+        problem: row.try_get("problem")?,
+        attempts: row.try_get("attempts")?,
+        created_at: row.try_get("created_at")?,
+        succeeded_at: row.try_get("succeeded_at")?,
+        went_back: row.try_get("went_back")?,
+        said: row.try_get::<_, Option<&[u8]>>("said")?.map(|bytes| String::from_utf8_lossy(bytes).into_owned()),
+        next_attempt_at: row.try_get("next_attempt_at")?,
+    })
+}

@@ -1,0 +1,275 @@
+//! Record of what operators did in the console, and of what was refused.
+
+use std::time::Duration;
+
+use database::Client;
+use time::OffsetDateTime;
+use tokio_postgres::Row;
+use tokio_postgres::types::ToSql;
+
+use crate::StoreError;
+use crate::sql::{is_connection_error, query_value};
+
+/// Recorded actions of a database.
+#[derive(Clone)]
+pub struct OperatorActions {
+    client: Client,
+}
+
+/// Action to record.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct NewAction {
+    /// Name of the operator.
+    pub operator: String,
+    /// Role of the operator: `look` or `act`.
+    pub role: String,
+    /// IP address of the operator.
+    pub address: Option<String>,
+    /// Name of the action, such as `order.close`.
+    pub action: String,
+    /// Subject of the action, such as an order, a message or a refund.
+    pub subject: String,
+    /// Reason that the operator gave.
+    pub note: Option<String>,
+    /// State of the subject before the action.
+    pub before: Option<String>,
+    /// Number of subjects, if the action has many.
+    pub total: Option<i64>,
+}
+
+/// Recorded action.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ActionRow {
+    /// ID of the action.
+    pub id: i64,
+    /// Time at which the action began.
+    pub at: OffsetDateTime,
+    /// Action as it was requested.
+    pub action: NewAction,
+    /// State: `begun`, `done`, `failed` or `refused`.
+    pub state: String,
+    /// State of the subject after the action, or the reason for the failure.
+    pub after: Option<String>,
+    /// Number of processed subjects, if the action has many.
+    pub handled: i64,
+    /// Time since the last update of this row.
+    pub silent_for: Duration,
+}
+
+/// Result of an action.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ActionEnd {
+    /// The action was completed.
+    Done,
+    /// The action failed, at least in part.
+    Failed,
+}
+
+/// Result of [`OperatorActions::begin`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ActionStart {
+    /// The action began under this ID.
+    Started(i64),
+    /// The action did not begin, because only one may run at a time and one is running under this ID.
+    AlreadyRunning(i64),
+}
+
+/// Time without an update after which a running action counts as abandoned: its process died, or could not record the
+/// end.
+pub const ACTION_DEAD_AFTER: Duration = Duration::from_secs(30);
+
+/// Result that an abandoned action gets after a day.
+const END_UNKNOWN: &str = "the result is unknown: the process died, or could not record it";
+
+/// Time for which an abandoned action is shown as such.
+const ABANDONED_SHOWN_FOR: Duration = Duration::from_hours(24);
+
+/// Retention of recorded actions.
+const RETENTION: &str = "1 year";
+
+const COLUMNS: &str = "id, at, operator, role, address, action, subject, note, before, total, state, after, handled,
+    extract(epoch from clock_timestamp() - changed_at)::float8 as silent_s";
+
+impl OperatorActions {
+    /// Returns the recorded actions of this database.
+    #[must_use]
+    pub fn new(client: Client) -> Self {
+        Self { client }
+    }
+
+    /// Records that an action begins. Of doctor and audit, only one each may run in all processes.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the action cannot be recorded. It must not begin then.
+    pub async fn begin(&self, action: &NewAction) -> Result<ActionStart, StoreError> {
+        loop {
+            if let Some(id) = self.insert(action, "begun", None).await? {
+                return Ok(ActionStart::Started(id));
+            }
+            // Another one is recorded. It may be abandoned, or end at this moment.
+            self.fail_abandoned(Some(&action.action), ACTION_DEAD_AFTER).await?;
+            let condition = "where state = 'begun' and action = $1 order by id desc limit 1";
+            if let Some(row) = self.rows(condition, &[&action.action]).await?.pop() {
+                return Ok(ActionStart::AlreadyRunning(row.id));
+            }
+        }
+    }
+
+    /// Records that an action was refused.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the action cannot be recorded.
+    pub async fn refused(&self, action: &NewAction, reason: &str) -> Result<(), StoreError> {
+        self.insert(action, "refused", Some(reason)).await.map(drop)
+    }
+
+    /// Inserts an action and returns its ID, or `None` if only one may run at a time and one is running.
+    async fn insert(&self, action: &NewAction, state: &str, after: Option<&str>) -> Result<Option<i64>, StoreError> {
+        let NewAction { operator, role, address, action, subject, note, before, total } = action;
+        let values: [&(dyn ToSql + Sync); 10] =
+            [operator, role, address, action, subject, note, before, total, &state, &after];
+        let row = self.client.within(is_connection_error, async |client| {
+            let insert = "insert into operator_actions (operator, role, address, action, subject, note, before, total, state, after)
+                          values ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)
+                          on conflict (action) where state = 'begun' and action in ('doctor.run', 'audit.run') do nothing
+                          returning id";
+            client.query_opt(insert, &values).await
+        });
+        Ok(row.await?.map(|row| row.try_get(0)).transpose()?)
+    }
+
+    /// Records the number of processed subjects.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the number cannot be recorded.
+    pub async fn progress(&self, id: i64, handled: i64) -> Result<(), StoreError> {
+        let updated = self.client.within(is_connection_error, async |client| {
+            let update = "update operator_actions set handled = $2, changed_at = clock_timestamp() where id = $1 and state = 'begun'";
+            client.execute(update, &[&id, &handled]).await
+        });
+        updated.await?;
+        Ok(())
+    }
+
+    /// Records the result of an action, with the state of its subject or the reason for the failure.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the result cannot be recorded.
+    pub async fn end(&self, id: i64, end: ActionEnd, after: &str, handled: i64) -> Result<(), StoreError> {
+        let state = if end == ActionEnd::Done { "done" } else { "failed" };
+        let updated = self.client.within(is_connection_error, async |client| {
+            let update = "update operator_actions set state = $2, after = $3, handled = $4, changed_at = clock_timestamp() where id = $1";
+            client.execute(update, &[&id, &state, &after, &handled]).await
+        });
+        updated.await?;
+        Ok(())
+    }
+
+    /// Returns actions with an ID below `before`, the newest first.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database cannot be queried.
+    pub async fn page(&self, before: i64, count_max: i64) -> Result<Vec<ActionRow>, StoreError> {
+        self.rows("where id < $1 order by id desc limit $2", &[&before, &count_max]).await
+    }
+
+    /// Returns the last actions about a subject, the oldest first.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database cannot be queried.
+    pub async fn about(&self, subject: &str, count_max: i64) -> Result<Vec<ActionRow>, StoreError> {
+        let mut rows = self.rows("where subject = $1 order by id desc limit $2", &[&subject, &count_max]).await?;
+        rows.reverse();
+        Ok(rows)
+    }
+
+    /// Returns an action.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database cannot be queried.
+    pub async fn get(&self, id: i64) -> Result<Option<ActionRow>, StoreError> {
+        Ok(self.rows("where id = $1", &[&id]).await?.pop())
+    }
+
+    /// Returns actions that have begun and not ended, the newest first.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database cannot be queried.
+    pub async fn under_way(&self, count_max: i64) -> Result<Vec<ActionRow>, StoreError> {
+        self.rows("where state = 'begun' order by id desc limit $1", &[&count_max]).await
+    }
+
+    /// Deletes old actions and returns their number. Marks actions as failed that have been abandoned for a day.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database cannot be changed.
+    pub async fn tidy(&self) -> Result<i64, StoreError> {
+        self.fail_abandoned(None, ABANDONED_SHOWN_FOR).await?;
+        // The oldest actions have the lowest IDs, so it suffices to check the first thousand.
+        let delete = format!(
+            "with deleted as (
+                 delete from operator_actions where id in (
+                     select id from (select id, at from operator_actions order by id limit 1000) oldest
+                     where at < statement_timestamp() - interval '{RETENTION}')
+                 returning 1)
+             select count(*) from deleted"
+        );
+        query_value(&self.client, &delete, &[]).await
+    }
+
+    /// Marks actions as failed that had no update for this time. `None` stands for all actions.
+    async fn fail_abandoned(&self, action: Option<&str>, silent_for: Duration) -> Result<(), StoreError> {
+        let seconds = silent_for.as_secs_f64();
+        let ended = self.client.within(is_connection_error, async |client| {
+            let end = "update operator_actions set state = 'failed', after = $3, changed_at = clock_timestamp()
+                       where state = 'begun' and ($1::text is null or action = $1)
+                         and changed_at < statement_timestamp() - $2 * interval '1 second'";
+            client.execute(end, &[&action, &seconds, &END_UNKNOWN]).await
+        });
+        ended.await?;
+        Ok(())
+    }
+
+    async fn rows(&self, condition: &str, values: &[&(dyn ToSql + Sync)]) -> Result<Vec<ActionRow>, StoreError> {
+        let rows = self.client.within(is_connection_error, async |client| {
+            let statement = format!("select {COLUMNS} from operator_actions {condition}");
+            client.query(&client.prepare_cached(&statement).await?, values).await
+        });
+        rows.await?.iter().map(action_row).collect()
+    }
+}
+
+impl ActionRow {
+    /// Returns true if the action is probably running.
+    #[must_use]
+    pub fn is_under_way(&self) -> bool {
+        self.state == "begun" && self.silent_for < ACTION_DEAD_AFTER
+    }
+
+    /// Returns true if the action's process died, or could not record the result.
+    #[must_use]
+    pub fn is_abandoned(&self) -> bool {
+        self.state == "begun" && self.silent_for >= ACTION_DEAD_AFTER
+    }
+}
+
+fn action_row(row: &Row) -> Result<ActionRow, StoreError> {
+    Ok(ActionRow {
+        id: row.try_get("id")?,
+        at: row.try_get("at")?,
+        action: NewAction {
+            operator: row.try_get("operator")?,
+            role: row.try_get("role")?,
+            address: row.try_get("address")?,
+            action: row.try_get("action")?,
+            subject: row.try_get("subject")?,
+            note: row.try_get("note")?,
+            before: row.try_get("before")?,
+            total: row.try_get("total")?,
+        },
+        state: row.try_get("state")?,
+        after: row.try_get("after")?,
+        handled: row.try_get("handled")?,
+        silent_for: Duration::try_from_secs_f64(row.try_get("silent_s")?).unwrap_or_default(),
+    })
+}

@@ -1,0 +1,329 @@
+//! Heartbeats of the running processes, and totals of their work per minute. A page of the console is served by one
+//! process, which knows only its own counters and circuit breakers. Prometheus is no source for it, because some shops
+//! have none.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use database::Client;
+use time::OffsetDateTime;
+use tokio_postgres::Row;
+use tokio_postgres::types::ToSql;
+
+use crate::sql::is_connection_error;
+use crate::{CircuitState, CircuitTarget, Lateness, StoreError};
+
+/// Processes that use a database.
+#[derive(Clone)]
+pub struct Processes {
+    client: Client,
+}
+
+/// Report that a process sends regularly about itself.
+#[derive(Debug, Clone)]
+pub struct Heartbeat {
+    /// UUID of the process, which is new at each start.
+    pub id: String,
+    /// Name of the machine.
+    pub host: String,
+    /// Process ID on the machine.
+    pub pid: u32,
+    /// Version of the program.
+    pub version: String,
+    /// Roles of the process.
+    pub roles: Vec<String>,
+    /// Time at which the process started.
+    pub started_at: OffsetDateTime,
+    /// True for the first heartbeat, for which all work since the start is new. If the row is missing at a later
+    /// heartbeat, it is unknown what is new, so nothing is added to the totals.
+    pub is_first: bool,
+    /// True if the process leads the sweep.
+    pub sweep_leader: bool,
+    /// Number of orders that are held in memory until they are due.
+    pub held_orders: i64,
+    /// Counters since the start, by name.
+    pub counters: BTreeMap<String, u64>,
+    /// Circuit breakers of the process.
+    pub circuits: Vec<CircuitState>,
+    /// Lateness of the closes since the start, with the greatest since the last heartbeat.
+    pub lateness: Lateness,
+    /// Number of timers fired since the start.
+    pub fired: u64,
+    /// Number of orders and timers that the sweep has settled since the start.
+    pub rescued: u64,
+}
+
+/// Process with its last heartbeat.
+#[derive(Debug, Clone)]
+pub struct ProcessRow {
+    /// Last heartbeat, without the greatest lateness.
+    pub heartbeat: Heartbeat,
+    /// Time of the last heartbeat, by the database's clock.
+    pub seen_at: OffsetDateTime,
+    /// Time since the last heartbeat.
+    pub silent_for: Duration,
+    /// Time since the start.
+    pub up_for: Duration,
+}
+
+/// Request of an operator to call a gateway or endpoint although its circuit breaker is open.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ProbeRequest {
+    /// Kind of service.
+    pub target: CircuitTarget,
+    /// Name of the gateway or endpoint.
+    pub name: String,
+    /// Time of the request.
+    pub requested_at: OffsetDateTime,
+}
+
+/// Work of all processes in a minute.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct MinuteTotals {
+    /// Start of the minute.
+    pub at: OffsetDateTime,
+    /// Lateness of the closes.
+    pub lateness: Lateness,
+    /// Number of fired timers.
+    pub fired: u64,
+}
+
+/// Interval between the heartbeats of a process.
+pub const HEARTBEAT_EVERY: Duration = Duration::from_secs(5);
+
+/// Time without a heartbeat after which a process counts as silent.
+pub const SILENT_AFTER: Duration = Duration::from_secs(15);
+
+/// Retention of the row of a process that has died.
+const RETENTION: &str = "1 hour";
+
+/// Retention of the totals per minute.
+const MINUTES_RETENTION: &str = "25 hours";
+
+const COLUMNS: &str = "id::text as id, host, pid, version, roles, started_at, seen_at, sweep_leader, held_orders,
+    counters::text as counters, circuits::text as circuits, late, fired, rescued,
+    extract(epoch from clock_timestamp() - seen_at)::float8 as silent_s, extract(epoch from clock_timestamp() - started_at)::float8 as up_s";
+
+impl Processes {
+    /// Returns the processes of this database.
+    #[must_use]
+    pub fn new(client: Client) -> Self {
+        Self { client }
+    }
+
+    /// Records a heartbeat. Returns the probes that operators have requested in the last minute.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the heartbeat was not recorded, or if the result is unknown. It can be repeated safely.
+    pub async fn record_heartbeat(&self, beat: &Heartbeat) -> Result<Vec<ProbeRequest>, StoreError> {
+        let json =
+            |value: Result<String, serde_json::Error>, otherwise: &str| value.unwrap_or_else(|_| otherwise.to_owned());
+        let counters = json(serde_json::to_string(&beat.counters), "{}");
+        // The text of a fault may come from a gateway. PostgreSQL accepts no zero character, not even in JSON.
+        let mut circuits = beat.circuits.clone();
+        circuits.iter_mut().filter_map(|circuit| circuit.fault.as_mut()).for_each(|fault| fault.retain(|c| c != '\0'));
+        let circuits = json(serde_json::to_string(&circuits), "[]");
+        let late: Vec<i64> = beat.lateness.counts.iter().copied().map(signed).collect();
+        let (pid, max_ms) = (i64::from(beat.pid), i64::try_from(beat.lateness.max.as_millis()).unwrap_or(i64::MAX));
+        let (fired, rescued) = (signed(beat.fired), signed(beat.rescued));
+        let values: [&(dyn ToSql + Sync); 15] = [
+            &beat.id,
+            &beat.host,
+            &pid,
+            &beat.version,
+            &beat.roles,
+            &beat.started_at,
+            &beat.sweep_leader,
+            &beat.held_orders,
+            &counters,
+            &circuits,
+            &late,
+            &max_ms,
+            &fired,
+            &rescued,
+            &beat.is_first,
+        ];
+        let rows = self.client.within(is_connection_error, async |client| {
+            let statement = client.prepare_cached(include_str!("record_heartbeat.sql")).await?;
+            client.query(&statement, &values).await
+        });
+        rows.await?.iter().filter_map(|row| probe(row).transpose()).collect()
+    }
+
+    /// Removes a process that has stopped. Returns true if it had a row.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database cannot be changed.
+    pub async fn remove(&self, id: &str) -> Result<bool, StoreError> {
+        let deleted = self.client.within(is_connection_error, async |client| {
+            client.execute("delete from processes where id::text = $1", &[&id]).await
+        });
+        Ok(deleted.await? > 0)
+    }
+
+    /// Removes a silent process, so that it is not reported as missing. Returns true if there is one with this
+    /// ID.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database cannot be changed.
+    pub async fn remove_silent(&self, id: &str) -> Result<bool, StoreError> {
+        let silent_s = SILENT_AFTER.as_secs_f64();
+        let deleted = self.client.within(is_connection_error, async |client| {
+            let delete =
+                "delete from processes where id::text = $1 and seen_at < clock_timestamp() - $2 * interval '1 second'";
+            client.execute(delete, &[&id, &silent_s]).await
+        });
+        Ok(deleted.await? > 0)
+    }
+
+    /// Returns the processes that sent a heartbeat in the last hour, sorted by roles.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database cannot be queried.
+    pub async fn all(&self) -> Result<Vec<ProcessRow>, StoreError> {
+        let rows = self.client.within(is_connection_error, async |client| {
+            let all = format!("select {COLUMNS} from processes order by roles, host, started_at, id limit 1000");
+            client.query(&client.prepare_cached(&all).await?, &[]).await
+        });
+        rows.await?.iter().map(process).collect()
+    }
+
+    /// Returns the totals of the last `minutes` minutes and the current one, the oldest first, starting at `since` if
+    /// that is later. Minutes without work are left out. The totals of past minutes do not change.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database cannot be queried.
+    pub async fn minutes(&self, minutes: u32, since: Option<OffsetDateTime>) -> Result<Vec<MinuteTotals>, StoreError> {
+        let minutes = f64::from(minutes);
+        let since = since.unwrap_or(OffsetDateTime::UNIX_EPOCH);
+        let rows = self.client.within(is_connection_error, async |client| {
+            let each = "select minute, late, late_max_ms, fired from process_minutes
+                        where minute >= greatest(date_trunc('minute', clock_timestamp()) - $1 * interval '1 minute', $2) order by minute";
+            client.query(&client.prepare_cached(each).await?, &[&minutes, &since]).await
+        });
+        let mut found: Vec<MinuteTotals> = Vec::new();
+        for row in &rows.await? {
+            let at: OffsetDateTime = row.try_get("minute")?;
+            let lateness = lateness(row.try_get("late")?, row.try_get("late_max_ms")?);
+            let fired = unsigned(row.try_get("fired")?);
+            match found.last_mut().filter(|minute| minute.at == at) {
+                Some(minute) => {
+                    minute.lateness.add(&lateness);
+                    minute.fired += fired;
+                }
+                None => found.push(MinuteTotals { at, lateness, fired }),
+            }
+        }
+        Ok(found)
+    }
+
+    /// Returns the number of orders and timers that the sweep settled in each hour of the last day, the newest first.
+    /// Hours without any are left out.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database cannot be queried.
+    pub async fn rescued_by_hour(&self) -> Result<Vec<(OffsetDateTime, u64)>, StoreError> {
+        let rows = self.client.within(is_connection_error, async |client| {
+            let hours = "select date_trunc('hour', minute) as hour, sum(rescued)::bigint as rescued from process_minutes
+                         where rescued > 0 and minute > statement_timestamp() - interval '1 day' group by 1 order by 1 desc";
+            client.query(&client.prepare_cached(hours).await?, &[]).await
+        });
+        let hour = |row: &Row| Ok((row.try_get("hour")?, unsigned(row.try_get("rescued")?)));
+        rows.await?.iter().map(hour).collect()
+    }
+
+    /// Requests that every process calls a gateway or endpoint at once, even if its circuit breaker is open.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database cannot be changed.
+    pub async fn request_probe(&self, target: CircuitTarget, name: &str, by: &str) -> Result<(), StoreError> {
+        let requested = self.client.within(is_connection_error, async |client| {
+            let request = "insert into probes (kind, name, requested_by) values ($1, $2, $3)
+                           on conflict (kind, name) do update set requested_at = clock_timestamp(), requested_by = excluded.requested_by";
+            client.execute(request, &[&target.as_str(), &name, &by]).await
+        });
+        requested.await?;
+        Ok(())
+    }
+
+    /// Deletes old rows.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database cannot be changed.
+    pub async fn tidy(&self) -> Result<(), StoreError> {
+        let tidied = self.client.within(is_connection_error, async |client| {
+            let delete = format!(
+                "delete from processes where seen_at < statement_timestamp() - interval '{RETENTION}';
+                 delete from process_minutes where minute < statement_timestamp() - interval '{MINUTES_RETENTION}'"
+            );
+            client.batch_execute(&delete).await
+        });
+        Ok(tidied.await?)
+    }
+}
+
+/// Returns the request of a row, or `None` if a newer version has written it for another kind of service.
+fn probe(row: &Row) -> Result<Option<ProbeRequest>, StoreError> {
+    let target = match row.try_get("kind")? {
+        "gateway" => CircuitTarget::Gateway,
+        "endpoint" => CircuitTarget::Endpoint,
+        _ => return Ok(None),
+    };
+    Ok(Some(ProbeRequest { target, name: row.try_get("name")?, requested_at: row.try_get("requested_at")? }))
+}
+
+fn process(row: &Row) -> Result<ProcessRow, StoreError> {
+    let seconds = |name: &str| -> Result<Duration, StoreError> {
+        Ok(Duration::try_from_secs_f64(row.try_get::<_, f64>(name)?).unwrap_or_default())
+    };
+    let heartbeat = Heartbeat {
+        id: row.try_get("id")?,
+        host: row.try_get("host")?,
+        pid: u32::try_from(row.try_get::<_, i64>("pid")?).unwrap_or_default(),
+        version: row.try_get("version")?,
+        roles: row.try_get("roles")?,
+        started_at: row.try_get("started_at")?,
+        is_first: false,
+        sweep_leader: row.try_get("sweep_leader")?,
+        held_orders: row.try_get("held_orders")?,
+        // A newer version may write another format.
+        counters: serde_json::from_str(row.try_get("counters")?).unwrap_or_default(),
+        circuits: serde_json::from_str(row.try_get("circuits")?).unwrap_or_default(),
+        lateness: lateness(row.try_get("late")?, 0),
+        fired: unsigned(row.try_get("fired")?),
+        rescued: unsigned(row.try_get("rescued")?),
+    };
+    Ok(ProcessRow {
+        heartbeat,
+        seen_at: row.try_get("seen_at")?,
+        silent_for: seconds("silent_s")?,
+        up_for: seconds("up_s")?,
+    })
+}
+
+impl ProcessRow {
+    /// Returns true if the process has sent no heartbeat for too long.
+    #[must_use]
+    pub fn is_silent(&self) -> bool {
+        self.silent_for > SILENT_AFTER
+    }
+
+    /// Returns true if the process runs and has this role.
+    #[must_use]
+    pub fn serves(&self, role: &str) -> bool {
+        !self.is_silent() && self.heartbeat.roles.iter().any(|other| other == role)
+    }
+}
+
+fn lateness(counts: Vec<i64>, max_ms: i64) -> Lateness {
+    let counts = counts.into_iter().map(unsigned).collect();
+    Lateness { counts, max: Duration::from_millis(unsigned(max_ms)) }
+}
+
+fn signed(number: u64) -> i64 {
+    i64::try_from(number).unwrap_or(i64::MAX)
+}
+
+fn unsigned(number: i64) -> u64 {
+    u64::try_from(number).unwrap_or_default()
+}

@@ -1,0 +1,289 @@
+//! Log of the steps of single orders, for people who examine them. No order depends on it, and no call waits for it:
+//! steps are written in batches some moments later, and in a burst some are left out. Writing every step of every order
+//! would cost about a fifth of the throughput.
+
+use std::num::NonZeroU32;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
+
+use database::Client;
+use governor::{DefaultDirectRateLimiter, Quota, RateLimiter};
+use time::OffsetDateTime;
+use tokio::sync::mpsc;
+use tokio::time::timeout;
+use tokio_postgres::Row;
+use tokio_util::sync::CancellationToken;
+
+use crate::StoreError;
+use crate::sql::is_connection_error;
+
+/// Log of steps. Clones share the same log. Without a [`StepLogWriter`], steps are dropped.
+#[derive(Clone, Default)]
+pub struct StepLog {
+    inner: Arc<Inner>,
+}
+
+struct Inner {
+    sender: OnceLock<mpsc::Sender<Step>>,
+    /// Limit for steps that every order takes.
+    frequent_steps: DefaultDirectRateLimiter,
+    left_out: AtomicU64,
+}
+
+/// Writer that stores the recorded steps in the database.
+pub struct StepLogWriter {
+    client: Client,
+    receiver: mpsc::Receiver<Step>,
+    log: StepLog,
+}
+
+/// Step of an order or timer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OrderStep {
+    /// A worker received its message from the due queue.
+    Received,
+    /// A worker sent its message to another lane.
+    Forwarded,
+    /// A worker called a gateway.
+    GatewayQueried,
+    /// A gateway sent a notification.
+    Notified,
+    /// A refund took a step.
+    Refund,
+    /// An endpoint accepted an event.
+    Delivered,
+    /// An endpoint did not accept an event.
+    Undelivered,
+}
+
+struct Step {
+    subject: String,
+    step: OrderStep,
+    actor: String,
+    detail: String,
+    at: Instant,
+}
+
+/// Stored step.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct OrderStepRow {
+    /// Time of the step, by the database's clock.
+    pub at: OffsetDateTime,
+    /// Name of the step: `relayed`, `came`, `sent_on`, `asked`, `notified`, `refund`, `delivered` or `undelivered`.
+    pub step: String,
+    /// Part of the program, gateway or endpoint that took the step.
+    pub actor: String,
+    /// Details of the step.
+    pub detail: String,
+}
+
+/// Rate and burst of frequent steps. Further ones are left out.
+const FREQUENT_STEPS_PER_SECOND: NonZeroU32 = NonZeroU32::new(100).unwrap();
+const FREQUENT_STEPS_BURST: NonZeroU32 = NonZeroU32::new(1_000).unwrap();
+
+/// Maximum number of steps that wait for the writer.
+const WAITING_MAX: usize = 8_192;
+
+/// Maximum size of a batch, and the time for which it is collected.
+const BATCH_MAX: usize = 512;
+const BATCH_TIME: Duration = Duration::from_millis(200);
+
+const DETAIL_CHARACTERS_MAX: usize = 500;
+
+const RETENTION: &str = "7 days";
+
+/// Maximum number of steps that one statement deletes.
+const DELETED_MAX: i64 = 10_000;
+
+impl Default for Inner {
+    fn default() -> Self {
+        let quota = Quota::per_second(FREQUENT_STEPS_PER_SECOND).allow_burst(FREQUENT_STEPS_BURST);
+        Self { sender: OnceLock::new(), frequent_steps: RateLimiter::direct(quota), left_out: AtomicU64::new(0) }
+    }
+}
+
+impl OrderStep {
+    /// Returns the name in the table `order_trail`.
+    fn as_str(self) -> &'static str {
+        match self {
+            Self::Received => "came",
+            Self::Forwarded => "sent_on",
+            Self::GatewayQueried => "asked",
+            Self::Notified => "notified",
+            Self::Refund => "refund",
+            Self::Delivered => "delivered",
+            Self::Undelivered => "undelivered",
+        }
+    }
+
+    /// Returns true for steps that every order or event takes, which may be left out in a burst. Steps about money are
+    /// always recorded.
+    fn is_frequent(self) -> bool {
+        matches!(self, Self::Received | Self::Forwarded | Self::Delivered)
+    }
+}
+
+impl StepLog {
+    /// Returns the writer of this log, or `None` if it has one already.
+    #[must_use]
+    pub fn writer(&self, client: Client) -> Option<StepLogWriter> {
+        let (sender, receiver) = mpsc::channel(WAITING_MAX);
+        self.inner.sender.set(sender).ok()?;
+        Some(StepLogWriter { client, receiver, log: self.clone() })
+    }
+
+    /// Records a step of each of these orders or timers.
+    pub fn record<'a>(
+        &self,
+        step: OrderStep,
+        actor: &str,
+        subjects: impl ExactSizeIterator<Item = &'a str>,
+        detail: &str,
+    ) {
+        let Some(sender) = self.inner.sender.get() else { return };
+        let Some(count) = u32::try_from(subjects.len()).ok().and_then(NonZeroU32::new) else { return };
+        // The orders of a message are recorded or left out together.
+        if step.is_frequent() && !matches!(self.inner.frequent_steps.check_n(count), Ok(Ok(()))) {
+            self.leave_out(u64::from(count.get()));
+            return;
+        }
+        let at = Instant::now();
+        // Details may come from other programs. PostgreSQL accepts no zero character in a text.
+        let detail: String = detail.chars().filter(|c| *c != '\0').take(DETAIL_CHARACTERS_MAX).collect();
+        for subject in subjects {
+            let step = Step { subject: subject.to_owned(), step, actor: actor.to_owned(), detail: detail.clone(), at };
+            if sender.try_send(step).is_err() {
+                self.leave_out(1);
+            }
+        }
+    }
+
+    /// Returns the number of steps that were left out since the start.
+    #[must_use]
+    pub fn left_out(&self) -> u64 {
+        self.inner.left_out.load(Ordering::Relaxed)
+    }
+
+    fn leave_out(&self, count: u64) {
+        self.inner.left_out.fetch_add(count, Ordering::Relaxed);
+    }
+}
+
+impl StepLogWriter {
+    /// Stores steps until `stop`, and then those that are already recorded.
+    pub async fn run(mut self, stop: CancellationToken) {
+        let warnings = trace::Throttle::default();
+        loop {
+            let mut steps = Vec::new();
+            tokio::select! {
+                biased;
+                () = stop.cancelled() => while let Ok(step) = self.receiver.try_recv() { steps.push(step) },
+                _ = self.receiver.recv_many(&mut steps, BATCH_MAX) => {}
+            }
+            if !stop.is_cancelled() {
+                let more = async {
+                    while steps.len() < BATCH_MAX && self.receiver.recv_many(&mut steps, BATCH_MAX).await > 0 {}
+                };
+                let _ = timeout(BATCH_TIME, more).await;
+            }
+            if let Err(error) = self.write(&steps).await {
+                self.log.leave_out(steps.len() as u64);
+                if let Some(more) = warnings.lets_through("step log") {
+                    tracing::warn!(%error, more, "cannot store the steps of orders");
+                }
+            }
+            if stop.is_cancelled() {
+                return;
+            }
+        }
+    }
+
+    async fn write(&self, steps: &[Step]) -> Result<(), StoreError> {
+        if steps.is_empty() {
+            return Ok(());
+        }
+        let texts = |text: fn(&Step) -> &str| steps.iter().map(text).collect::<Vec<&str>>();
+        let (subjects, names) = (texts(|step| &step.subject), texts(|step| step.step.as_str()));
+        let (actors, details) = (texts(|step| &step.actor), texts(|step| &step.detail));
+        let written = self.client.within(is_connection_error, async |client| {
+            // now() is the time at which the statement arrived, even if it then waits for a lock.
+            let insert = "insert into order_trail (subject, step, actor, detail, at)
+                          select subject, step, actor, detail, now() - age * interval '1 second'
+                          from unnest($1::text[], $2::text[], $3::text[], $4::text[], $5::float8[]) as s (subject, step, actor, detail, age)";
+            let insert = client.prepare_cached(insert).await?;
+            // Ages are measured here, so that waiting for a connection does not shift the time of a step.
+            let ages: Vec<f64> = steps.iter().map(|step| step.at.elapsed().as_secs_f64()).collect();
+            client.execute(&insert, &[&subjects, &names, &actors, &details, &ages]).await
+        });
+        written.await?;
+        Ok(())
+    }
+}
+
+/// Returns the last `count_max` steps of an order or timer, the oldest first.
+///
+/// # Errors
+/// [`StoreError`] if the database cannot be queried.
+pub async fn order_steps(client: &Client, subject: &str, count_max: i64) -> Result<Vec<OrderStepRow>, StoreError> {
+    let rows = client.within(is_connection_error, async |client| {
+        let newest = "select at, step, actor, detail from order_trail where subject = $1 order by id desc limit $2";
+        client.query(&client.prepare_cached(newest).await?, &[&subject, &count_max]).await
+    });
+    let step = |row: &Row| {
+        Ok(OrderStepRow {
+            at: row.try_get("at")?,
+            step: row.try_get("step")?,
+            actor: row.try_get("actor")?,
+            detail: row.try_get("detail")?,
+        })
+    };
+    let mut steps = rows.await?.iter().map(step).collect::<Result<Vec<_>, tokio_postgres::Error>>()?;
+    steps.sort_by_key(|step| step.at);
+    Ok(steps)
+}
+
+/// Deletes some of the old steps. Returns true if there may be more.
+///
+/// # Errors
+/// [`StoreError`] if the steps cannot be deleted.
+pub async fn delete_old_steps(client: &Client) -> Result<bool, StoreError> {
+    let deleted = client.within(is_connection_error, async |client| {
+        // The query uses the time of the statement, because PostgreSQL cannot search an index by clock_timestamp(),
+        // which may differ per row.
+        let newest = format!(
+            "select max(at) from (
+                 select at from order_trail where at < statement_timestamp() - interval '{RETENTION}' order by at limit $1) oldest"
+        );
+        let bound: Option<OffsetDateTime> = client.query_one(&newest, &[&DELETED_MAX]).await?.try_get(0)?;
+        let Some(bound) = bound else { return Ok(0) };
+        // With a constant bound, the planner expects few rows and uses the index.
+        client.execute("delete from order_trail where at <= $1", &[&bound]).await
+    });
+    Ok(deleted.await? >= DELETED_MAX.unsigned_abs())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn record(log: &StepLog, step: OrderStep, count: usize) {
+        let subjects = vec!["A-1"; count];
+        log.record(step, "worker", subjects.into_iter(), "by the lane 30m");
+    }
+
+    #[test]
+    fn in_a_burst_frequent_steps_are_left_out_and_money_is_not() {
+        let log = StepLog::default();
+        record(&log, OrderStep::Received, 10);
+        assert_eq!(log.left_out(), 0, "steps do not count without a writer");
+        let (sender, mut receiver) = mpsc::channel(WAITING_MAX);
+        assert!(log.inner.sender.set(sender).is_ok());
+        record(&log, OrderStep::Received, 1_000);
+        record(&log, OrderStep::Received, 900);
+        assert_eq!((receiver.len(), log.left_out()), (1_000, 900));
+        record(&log, OrderStep::GatewayQueried, 2_000);
+        assert_eq!((receiver.len(), log.left_out()), (3_000, 900));
+        assert!(receiver.try_recv().is_ok_and(|step| step.subject == "A-1" && step.detail == "by the lane 30m"));
+    }
+}

@@ -1,0 +1,39 @@
+//! Orders: the interface [`OrderStore`], its implementation in PostgreSQL (`postgres`), and what surrounds them, such as
+//! the registered location of the orders, the check of a shop's own tables, repairs of stock, the deletion of old
+//! orders, and the lock by which one process leads the sweep.
+//!
+//! Begin with `order_store.rs`, then read `postgres/mod.rs`.
+
+mod column_types;
+mod held_orders;
+mod load_apart;
+mod order_location;
+mod order_store;
+mod postgres;
+mod pruning;
+mod stock_repairs;
+mod sweep_lock;
+
+pub use self::column_types::unfit_columns;
+pub use self::held_orders::{close_held_orders, close_held_shop_orders, held_at_switch};
+pub use self::load_apart::load_apart;
+pub use self::order_location::{
+    LocationConflict, LocationReset, OrderLocation, order_location_conflict, register_order_location,
+    registered_order_location, reset_order_location, set_function_search_paths,
+};
+pub use self::order_store::{
+    Actor, CloseRequest, ClosedOrder, EarlyTimeout, Hold, ItemReply, LoadedOrder, Obstacle, ObstacleKind, OrderStore,
+    OverduePage, PageCursor, PageRequest, Payment, PaymentOutcome, RecordedTrade, Reply, Revision, StoreResult,
+    TradeFinding, TradeNote, UnmatchedPayment,
+};
+pub(crate) use self::postgres::pending_orders;
+pub use self::postgres::{
+    Attempt, BegunClose, BegunCloses, PendingOrder, PostgresStore, RemoteOrder, RemoteOrderTable, RemotePayment,
+    SearchState, ShopOutage, ShopSearch, order_statements,
+};
+pub use self::pruning::{PruneReport, Pruning, keeps_settled_orders};
+pub use self::stock_repairs::{
+    MissingStock, missing_stock, return_freed_stock, settle_reopened_stock, tidy_unreserved_orders,
+};
+pub(crate) use self::sweep_lock::sweep_lock_holders;
+pub use self::sweep_lock::{SweepLock, has_sweep_leader};

@@ -1,0 +1,185 @@
+//! Registered location of the orders. A process with another setting would take rows about remote orders for orders and
+//! close them without the shop's service. All processes therefore compare their setting with the location in the
+//! database.
+//!
+//! A deployment has one location for all orders. If the ID selected it, a mistyped ID would be searched in the wrong
+//! place, and a slow service of the shop would hold up the orders of the database.
+
+use std::time::Duration;
+
+use database::Client;
+
+use crate::sql::{DatabaseClock, is_connection_error, query_value};
+use crate::{Mode, StoreError};
+
+/// Location of the orders.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum OrderLocation {
+    /// Database of Overdue.
+    Database,
+    /// A service of the shop.
+    ShopService,
+    /// This table in a database of the shop.
+    ShopTables(String),
+}
+
+/// Difference between a process's setting and the registered location.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum LocationConflict {
+    /// Another location is registered.
+    #[error("all processes use orders {}, but {}. To move the orders for all processes, run `overdue shop forget` instead; after a trial, start with an empty database", .0.place(), .0.advice())]
+    Registered(OrderLocation),
+    /// Orders of this database are pending. The shop would be queried about them.
+    #[error(
+        "OVERDUE_SHOP_URL or OVERDUE_SHOP_FILE is set, but orders in this database are pending, and the shop does not have them. Wait until they have ended, or give Overdue a database of its own"
+    )]
+    Pending,
+}
+
+impl OrderLocation {
+    /// Returns true if the shop has the orders, and this database only rows about them.
+    #[must_use]
+    pub fn is_remote(&self) -> bool {
+        *self != Self::Database
+    }
+
+    fn place(&self) -> String {
+        match self {
+            Self::Database => "in Overdue's PostgreSQL".to_owned(),
+            Self::ShopService => "in a service of the shop".to_owned(),
+            Self::ShopTables(table) => format!("in the shop's table {table}"),
+        }
+    }
+
+    fn advice(&self) -> &'static str {
+        match self {
+            Self::Database => "OVERDUE_SHOP_URL or OVERDUE_SHOP_FILE is set here: unset it",
+            Self::ShopService => "OVERDUE_SHOP_URL is not set here: set it, with OVERDUE_SHOP_SECRET",
+            Self::ShopTables(_) => "OVERDUE_SHOP_FILE is not set to a file for this table: correct it",
+        }
+    }
+}
+
+/// Sets the search path of the database's functions to that of this connection, in case the schema was renamed.
+///
+/// # Errors
+/// [`StoreError`] if the database cannot be queried, or if this user does not own the functions.
+pub async fn set_function_search_paths(client: &Client) -> Result<(), StoreError> {
+    query_value::<i64>(client, "select overdue_find_tables()", &[]).await.map(drop)
+}
+
+/// Time limit of the first start, which may have to read all orders.
+const FIRST_START_MAX: Duration = Duration::from_mins(10);
+
+/// Registers the location that this process has in its settings, unless one is registered. The shop's service is
+/// registered only if no order is pending in this database. If the location is the database, orders that are overdue
+/// already are held from then on ([`crate::held_orders_flaw()`]). Returns the conflict with the registered location, if
+/// any.
+///
+/// # Errors
+/// [`StoreError`] if the database cannot be queried, or if none is registered and the clocks differ.
+pub async fn register_order_location(
+    client: &Client,
+    location: OrderLocation,
+) -> Result<Option<LocationConflict>, StoreError> {
+    let is_remote = location.is_remote();
+    let place = match &location {
+        OrderLocation::ShopTables(table) => Some(table),
+        _ => None,
+    };
+    let client = &client.clone().answering_within(FIRST_START_MAX);
+    if registered_order_location(client).await?.is_none() {
+        // By a wrong clock, orders would be held that are not overdue.
+        DatabaseClock::default().query(client).await?;
+    }
+    let registered = client.within(is_connection_error, async |client| {
+        let transaction = client.transaction().await?;
+        transaction.batch_execute("set local statement_timeout = 0").await?;
+        // During a watch all orders are held, and the switch to closing takes the place of the first start.
+        let register = "insert into order_book (is_elsewhere, held_before, switched_at, place)
+                        select $1, coalesce(never, case when not $1 then overdue_first_start() end), never, $2
+                        from (select (select timestamptz 'infinity' from watch_mode where ended_at is null) as never) watch
+                        where not ($1 and exists (select from orders where status = 'pending'))
+                        on conflict do nothing";
+        if transaction.query("select from order_book", &[]).await?.is_empty() {
+            transaction.execute(register, &[&is_remote, &place]).await?;
+        }
+        transaction.commit().await
+    });
+    registered.await?;
+    Ok(match registered_order_location(client).await? {
+        Some(registered) if registered == location => None,
+        Some(registered) => Some(LocationConflict::Registered(registered)),
+        None => Some(LocationConflict::Pending),
+    })
+}
+
+/// Returns the conflict between this location and the registered one, if any. Changes nothing.
+///
+/// # Errors
+/// [`StoreError`] if the database cannot be queried.
+pub async fn order_location_conflict(
+    client: &Client,
+    location: OrderLocation,
+) -> Result<Option<LocationConflict>, StoreError> {
+    let registered = registered_order_location(client).await?;
+    Ok(registered.filter(|registered| *registered != location).map(LocationConflict::Registered))
+}
+
+/// Returns the registered location, or `None` before the first start.
+///
+/// # Errors
+/// [`StoreError`] if the database cannot be queried.
+pub async fn registered_order_location(client: &Client) -> Result<Option<OrderLocation>, StoreError> {
+    let rows = client.within(is_connection_error, async |client| {
+        client.query(&client.prepare_cached("select is_elsewhere, place from order_book").await?, &[]).await
+    });
+    let Some(row) = rows.await?.into_iter().next() else { return Ok(None) };
+    Ok(Some(match (row.try_get("is_elsewhere")?, row.try_get("place")?) {
+        (false, _) => OrderLocation::Database,
+        (true, Some(table)) => OrderLocation::ShopTables(table),
+        (true, None) => OrderLocation::ShopService,
+    }))
+}
+
+/// Result of [`reset_order_location`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum LocationReset {
+    /// The registered location was deleted, so the next process that starts registers its own. The number is that of
+    /// the rows about remote orders that were pending and are now cancelled.
+    Done(u64),
+    /// Nothing was done, because so many orders are pending in this location.
+    Pending(i64, OrderLocation),
+}
+
+/// Deletes the registered location, so that the next process that starts registers its own. While orders are pending,
+/// this is done only for remote orders and only if `cancel` is set: their rows are then cancelled, so that no process
+/// takes them for orders. A watch forgets the orders that it has seen.
+///
+/// # Errors
+/// [`StoreError`] if the database cannot be queried.
+pub async fn reset_order_location(client: &Client, cancel: bool) -> Result<LocationReset, StoreError> {
+    let location = registered_order_location(client).await?.unwrap_or(OrderLocation::Database);
+    let pending = query_value(client, "select count(*) from orders where status = 'pending'", &[]).await?;
+    if pending > 0 && !(cancel && location.is_remote()) {
+        return Ok(LocationReset::Pending(pending, location));
+    }
+    let is_watching = Mode::of(client).await? == Mode::Watching;
+    let cancelled = client.within(is_connection_error, async |client| {
+        let transaction = client.transaction().await?;
+        transaction.execute("delete from order_book", &[]).await?;
+        if is_watching {
+            transaction.batch_execute("delete from watched_orders; delete from watched_trades").await?;
+        }
+        let cancelled = match location {
+            OrderLocation::Database => 0,
+            _ if is_watching && pending == 0 => 0,
+            OrderLocation::ShopService | OrderLocation::ShopTables(_) => {
+                transaction.execute("update orders set status = 'cancelled' where status = 'pending'", &[]).await?
+            }
+        };
+        transaction.commit().await?;
+        Ok(cancelled)
+    });
+    Ok(LocationReset::Done(cancelled.await?))
+}

@@ -1,0 +1,97 @@
+//! Orders on their way from loading to closing.
+
+use std::time::Duration;
+
+use order::{Deadline, Operator, OrderFacts, OrderId, PaymentFacts};
+
+/// Order as it was loaded.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LoadedOrder {
+    /// Facts for the decision.
+    pub facts: OrderFacts,
+    /// Version of the order, which a [`CloseRequest`] must repeat.
+    pub revision: Option<Revision>,
+    /// Reason why the order stays open until an operator decides how to close old orders, if there is one.
+    pub hold: Option<Hold>,
+    /// Trades of the order that are on record.
+    pub trades: Vec<RecordedTrade>,
+}
+
+/// Reason why an old order stays open.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Hold {
+    /// The order was overdue before Overdue first ran here. A message closes it nevertheless.
+    FirstStart,
+    /// The order was long overdue at the switch from watching. Messages from the time of the watch do not close it.
+    Switch,
+}
+
+/// Trade at a gateway that is on record.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RecordedTrade {
+    /// Name of the gateway.
+    pub gateway: String,
+    /// Number of the trade.
+    pub trade_no: String,
+    /// True if the gateway has reported the trade.
+    pub is_seen: bool,
+}
+
+/// Version of an order, in the store's own format. It is copied from [`LoadedOrder`] to [`CloseRequest`], so that the
+/// store can detect a change in between. `None` is used by books that compare deadline and payments instead.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct Revision(pub String);
+
+/// Request to close an order.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CloseRequest {
+    /// ID of the order.
+    pub id: OrderId,
+    /// Deadline as it was loaded. An order with another deadline is not closed.
+    pub deadline: Deadline,
+    /// Revision as it was loaded.
+    pub revision: Option<Revision>,
+    /// Payments that can no longer be made, according to their gateways. An order with another open payment is not
+    /// closed.
+    pub payments: Vec<PaymentFacts>,
+    /// Time from the close to one more query of the trades, which the store schedules along with the close.
+    pub recheck: Option<Duration>,
+}
+
+impl CloseRequest {
+    /// Returns the key that all attempts to close this order on this deadline share. A batch has no key, because
+    /// another attempt may divide the orders differently.
+    #[must_use]
+    pub fn idempotency_key(&self) -> String {
+        format!("payment-timeout:{}:{}", self.id, self.deadline)
+    }
+}
+
+/// Author of changes, as the order log stores it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Actor {
+    /// Part of the program, such as `worker`.
+    pub name: String,
+    /// Reason for closing orders, such as `payment timeout`.
+    pub reason: String,
+    /// Person who requested the change, if any.
+    pub operator: Option<Operator>,
+}
+
+impl Actor {
+    /// Returns the author for a part of the program that closes orders because their deadline has passed.
+    #[must_use]
+    pub fn on_timeout(name: &str) -> Self {
+        Self { name: name.to_owned(), reason: "payment timeout".to_owned(), operator: None }
+    }
+}
+
+/// Result of closing an order.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ClosedOrder {
+    /// Time from the deadline to the close, by the store's clock.
+    pub lateness: Duration,
+    /// SKUs whose stock was not returned, because the SKU does not exist or the quantity is not positive. `None` means
+    /// that all stock was returned.
+    pub without_stock: Option<String>,
+}

@@ -1,0 +1,137 @@
+//! Payments and other reports of gateways, as they are recorded.
+
+use std::time::Duration;
+
+use order::{OrderId, Receipt, ReportedPayment};
+
+/// Payment that a gateway has confirmed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Payment {
+    /// Order that was paid.
+    pub id: OrderId,
+    /// Gateway that confirmed the payment.
+    pub gateway: String,
+    /// Number of the trade at the gateway.
+    pub trade_no: String,
+    /// Receipt from the gateway.
+    pub receipt: Receipt,
+    /// Refund number, used if the payment must be refunded.
+    pub refund_no: String,
+}
+
+impl Payment {
+    /// Returns the key that all attempts to record this payment share.
+    #[must_use]
+    pub fn idempotency_key(&self) -> String {
+        format!("payment:{}:{}", self.id, self.receipt.transaction_id)
+    }
+}
+
+/// Result of recording a payment.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum PaymentOutcome {
+    /// The order was pending and is now paid.
+    Paid,
+    /// The order was closed, and is paid now, because it accepts late payments and its stock was available.
+    Revived,
+    /// The order was closed or cancelled before, so the payment is refunded.
+    Late,
+    /// The payment was recorded before, as a payment or as a refund.
+    AlreadyRecorded,
+    /// Another payment at a gateway paid the order before, so this one is refunded.
+    Duplicate,
+    /// The order was paid before, but no gateway has confirmed that payment. A person decides which of the two is
+    /// refunded, and finds this one among the refunds.
+    Disputed,
+    /// The transaction is recorded for another trade, and the gateway does not report that it pays both. A person finds
+    /// it among the refunds.
+    Shared,
+    /// A part of the payment was refunded at the gateway by hand. A person finds it among the refunds.
+    PartlyReturned,
+    /// The order stayed pending although the store accepted the payment.
+    Unchanged,
+}
+
+impl PaymentOutcome {
+    /// Returns the outcome as a phrase.
+    #[must_use]
+    pub fn words(self) -> &'static str {
+        match self {
+            Self::Paid => "the order is paid",
+            Self::Revived => "the order had closed, and is paid now",
+            Self::Late => "the order had ended, so the payment is refunded",
+            Self::AlreadyRecorded => "the payment was recorded before",
+            Self::Duplicate => "the order was paid before, so the payment is refunded",
+            Self::Disputed => "the order was paid in another way, so an operator must decide",
+            Self::Shared => "the transaction is recorded for another trade, so an operator must decide",
+            Self::PartlyReturned => "a part of it was refunded by hand, so an operator must decide",
+            Self::Unchanged => "the order stayed pending",
+        }
+    }
+}
+
+/// Money that a gateway has received and that cannot be credited.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct UnmatchedPayment {
+    /// Order for which the money was paid, if there is one.
+    pub id: Option<OrderId>,
+    /// Name of the gateway.
+    pub gateway: String,
+    /// Number of the trade at the gateway.
+    pub trade_no: String,
+    /// Transaction and amount, as the gateway reports them.
+    pub money: ReportedPayment,
+    /// Reason why the money cannot be credited.
+    pub problem: String,
+    /// True if the gateway has refunded some or all of it.
+    pub went_back: bool,
+}
+
+/// Report of a gateway about a trade that is not paid.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TradeNote {
+    /// ID of the order.
+    pub id: OrderId,
+    /// Name of the gateway.
+    pub gateway: String,
+    /// Number of the trade at the gateway.
+    pub trade_no: String,
+    /// State of the trade.
+    pub finding: TradeFinding,
+    /// True if the gateway has reported that it has the trade.
+    pub exists: bool,
+    /// Time until the sweep queries a trade that was missed at the close of its order. `None` for all other findings.
+    pub next_query: Option<Duration>,
+}
+
+/// State of a trade that is not paid.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TradeFinding {
+    /// The trade can no longer be paid.
+    Gone,
+    /// The trade was paid, and its money is on record for a person.
+    Misplaced,
+    /// The gateway has no such trade, and that is final unless the trade was seen meanwhile.
+    Absent,
+    /// The gateway has no such trade yet.
+    NotFound,
+    /// The gateway has no such trade, and the order has just been closed on this report.
+    Missed,
+    /// The trade exists. If the gateway denies that later, a person must decide.
+    Exists,
+}
+
+impl TradeFinding {
+    /// Returns the name of the finding, as `trade_notes.sql` and the contract with the shop's service use it. There, a
+    /// trade whose money is misplaced is gone, too.
+    #[must_use]
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Gone | Self::Misplaced => "gone",
+            Self::Absent => "absent",
+            Self::NotFound => "not_found",
+            Self::Missed => "missed",
+            Self::Exists => "exists",
+        }
+    }
+}

@@ -1,0 +1,33 @@
+use std::sync::LazyLock;
+
+use database::{Client, ServerTime};
+use time::OffsetDateTime;
+use trace::TraceParent;
+
+use crate::sql::{CLOCK, DatabaseClock, agreeing_array, is_connection_error};
+use crate::{EarlyTimeout, StoreError};
+
+/// Returns timeouts to the outbox. $6: times at which the clocks agree.
+static RETURN: LazyLock<String> = LazyLock::new(|| {
+    ["with agreeing as (select $6::text::timestamptz[] as times),\n", CLOCK, include_str!("early_timeouts.sql")]
+        .concat()
+});
+
+/// Writes rows into the outbox that count as claimed until their wait is over, so that no relay sends them before.
+pub(super) async fn return_to_outbox(
+    client: &Client,
+    clock: &DatabaseClock,
+    timeouts: &[EarlyTimeout],
+) -> Result<ServerTime, StoreError> {
+    let ids: Vec<&str> = timeouts.iter().map(|timeout| timeout.id.as_str()).collect();
+    let kinds: Vec<&str> = timeouts.iter().map(|timeout| timeout.kind.as_str()).collect();
+    let dues: Vec<OffsetDateTime> = timeouts.iter().map(|timeout| timeout.due).collect();
+    let waits: Vec<f64> = timeouts.iter().map(|timeout| timeout.wait.as_secs_f64()).collect();
+    let traces: Vec<Option<&str>> =
+        timeouts.iter().map(|timeout| timeout.trace.as_ref().map(TraceParent::as_str)).collect();
+    let returned = client.within(is_connection_error, async |client| {
+        let insert = client.prepare_cached(&RETURN).await?;
+        client.query(&insert, &[&ids, &kinds, &dues, &waits, &traces, &agreeing_array()]).await
+    });
+    clock.time_of_change(&returned.await?)
+}

@@ -1,0 +1,140 @@
+use std::collections::{HashMap, HashSet};
+
+use database::Client;
+use order::{Deadline, Money, OrderFacts, OrderId, OrderStatus, PaymentFacts, PaymentState, Prepay};
+use tokio_postgres::Row;
+use trace::causes;
+
+use crate::sql::{DatabaseClock, is_connection_error};
+use crate::{Hold, ItemReply, LoadedOrder, RecordedTrade, Reply, StoreResult};
+
+pub(super) const LOAD: &str = include_str!("load.sql");
+
+/// Name in the table `payments` that stands for no gateway.
+const NO_GATEWAY: &str = "none";
+
+/// Loads all orders by one query.
+pub(super) async fn load(
+    client: &Client,
+    clock: &DatabaseClock,
+    ids: &[OrderId],
+    gateway: Option<&str>,
+) -> StoreResult<LoadedOrder> {
+    let ids: Vec<&str> = ids.iter().map(OrderId::as_str).collect();
+    let rows = client.within(is_connection_error, async |client| {
+        let statement = client.prepare_cached(LOAD).await?;
+        client.query(&statement, &[&ids, &gateway]).await
+    });
+    let rows = rows.await?;
+    let time = clock.time_of_load(&rows)?;
+    let mut items: HashMap<OrderId, ItemReply<LoadedOrder>> = HashMap::with_capacity(rows.len());
+    // An order has a row per payment, but at least one.
+    let duplicates = if rows.len() > ids.len() { duplicate_orders(&rows)? } else { HashSet::new() };
+    for row in rows {
+        let Ok(id) = OrderId::new(row.try_get("id")?) else { continue };
+        match items.get_mut(&id) {
+            // A deleted order shows only in some of its rows.
+            Some(item @ ItemReply::Unknown) => *item = order_item(&row)?,
+            Some(item) => add_payment(item, &row),
+            None => drop(items.insert(id, order_item(&row)?)),
+        }
+    }
+    for id in duplicates {
+        let problem =
+            format!("orders has more than one row for {id}; docs/own-tables.md explains how to write the view");
+        items.insert(id, ItemReply::Refused(problem));
+    }
+    Ok(Reply { time, items })
+}
+
+/// Returns the orders that a view shows more than once. Each of their rows comes with the same payment.
+fn duplicate_orders(rows: &[Row]) -> Result<HashSet<OrderId>, tokio_postgres::Error> {
+    let (mut seen, mut duplicates) = (HashSet::with_capacity(rows.len()), HashSet::new());
+    for row in rows {
+        let id: &str = row.try_get("id")?;
+        let payment = (id, row.try_get::<_, Option<&str>>("gateway")?, row.try_get::<_, &str>("trade_no")?);
+        if !seen.insert(payment) {
+            duplicates.extend(OrderId::new(id).ok());
+        }
+    }
+    Ok(duplicates)
+}
+
+/// Returns the order of a row with the row's payment.
+fn order_item(row: &Row) -> Result<ItemReply<LoadedOrder>, tokio_postgres::Error> {
+    let hold = |is_by_switch| if is_by_switch { Hold::Switch } else { Hold::FirstStart };
+    let hold = row.try_get::<_, Option<bool>>("is_held_by_switch")?.map(hold);
+    let trades = recorded_trade(row)?.into_iter().collect();
+    let facts = match row.try_get("status")? {
+        Some(status) => order_facts(row, status),
+        None if row.try_get::<_, Option<bool>>("is_deleted")?.unwrap_or(false) => {
+            deleted_order_facts(row).map_err(|error| causes(&error))
+        }
+        None => return Ok(ItemReply::Unknown),
+    };
+    Ok(match facts {
+        Ok(facts) => ItemReply::Done(LoadedOrder { facts, revision: None, hold, trades }),
+        Err(problem) => ItemReply::Refused(problem),
+    })
+}
+
+/// Adds the payment of a further row to its order.
+fn add_payment(item: &mut ItemReply<LoadedOrder>, row: &Row) {
+    let ItemReply::Done(loaded) = item else { return };
+    match payment_facts(row).and_then(|payment| Ok((payment, recorded_trade(row)?))) {
+        Ok((payment, trade)) => {
+            loaded.facts.payments.extend(payment);
+            loaded.trades.extend(trade);
+        }
+        Err(error) => *item = ItemReply::Refused(causes(&error)),
+    }
+}
+
+/// Returns the facts of an order, or the reason why its row cannot be used.
+fn order_facts(row: &Row, status: &str) -> Result<OrderFacts, String> {
+    let deadline = row.try_get("payment_deadline").map_err(|error| causes(&error))?;
+    let status = match status.parse() {
+        Ok(status) => status,
+        Err(error) if OrderStatus::like(status).is_some() => return Err(format!("{error}")),
+        // A shop may use further statuses. None of them stands for an order that can still be paid.
+        Err(_) => OrderStatus::Paid,
+    };
+    let payment = payment_facts(row).map_err(|error| causes(&error))?;
+    Ok(OrderFacts { status, deadline: Deadline::at(deadline), payments: payment.into_iter().collect() })
+}
+
+/// Returns the facts of a deleted order, which counts as ended. Customers may still pay its open trades.
+fn deleted_order_facts(row: &Row) -> Result<OrderFacts, tokio_postgres::Error> {
+    let deadline = Deadline::at(row.try_get("trade_created_at")?);
+    Ok(OrderFacts { status: OrderStatus::Cancelled, deadline, payments: payment_facts(row)?.into_iter().collect() })
+}
+
+/// Returns the row's trade if it is on record.
+fn recorded_trade(row: &Row) -> Result<Option<RecordedTrade>, tokio_postgres::Error> {
+    let Some(is_seen) = row.try_get("is_trade_seen")? else { return Ok(None) };
+    Ok(Some(RecordedTrade { gateway: row.try_get("gateway")?, trade_no: row.try_get("trade_no")?, is_seen }))
+}
+
+fn payment_facts(row: &Row) -> Result<Option<PaymentFacts>, tokio_postgres::Error> {
+    let gateway: Option<String> = row.try_get("gateway")?;
+    let Some(gateway) = gateway.filter(|gateway| gateway != NO_GATEWAY) else { return Ok(None) };
+    let prepay = match row.try_get("prepay")? {
+        "none" => Prepay::None,
+        "created" => Prepay::Created,
+        _ => Prepay::Attempted,
+    };
+    Ok(Some(PaymentFacts {
+        gateway,
+        trade_no: row.try_get("trade_no")?,
+        amount: Money { minor: row.try_get("amount_minor")?, currency: row.try_get("currency")? },
+        prepay,
+        created_at: row.try_get("trade_created_at")?,
+        not_found_at: row.try_get("not_found_at")?,
+        payable_until: row.try_get("payable_until")?,
+        state: match row.try_get("trade_state")? {
+            "paid" => PaymentState::Paid,
+            "closed" => PaymentState::Closed,
+            _ => PaymentState::Open,
+        },
+    }))
+}

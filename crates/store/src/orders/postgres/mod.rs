@@ -1,0 +1,200 @@
+//! Order store in PostgreSQL. No SQL type leaves this folder.
+//!
+//! | file or folder | topic |
+//! | --- | --- |
+//! | `load` | loading orders with their payments |
+//! | `locks` | transactions that lock their orders |
+//! | `settle` | closing orders, recording payments |
+//! | `payments` | reports about unpaid trades and unmatched money |
+//! | `remote` | rows about orders of the shop's service |
+
+mod early_timeouts;
+mod load;
+mod locks;
+mod overdue;
+mod payments;
+mod ready;
+mod remote;
+mod settle;
+mod uuid_spellings;
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use database::{Client, ServerTime};
+use order::OrderId;
+use trace::TraceParent;
+
+use self::locks::{LOCK_ORDERS, OrderLocks};
+use self::payments::{IS_PAYMENT_RECORDED, open_payments, trade_notes, unmatched_payments};
+pub(crate) use self::remote::pending_orders;
+pub use self::remote::{
+    Attempt, BegunClose, BegunCloses, PendingOrder, RemoteOrder, RemoteOrderTable, RemotePayment, SearchState,
+    ShopOutage, ShopSearch,
+};
+use self::settle::{REFUNDED_OR_SHARED, close, pay};
+use self::uuid_spellings::UuidSpellings;
+use crate::sql::{DatabaseClock, query_value};
+use crate::{
+    Actor, CloseRequest, ClosedOrder, EarlyTimeout, ItemReply, LoadedOrder, OrderStore, OverduePage, PageRequest,
+    Payment, PaymentOutcome, StoreError, StoreResult, TradeNote, UnmatchedPayment,
+};
+
+/// Order store in PostgreSQL: Overdue's own tables, or views over those of a shop.
+#[derive(Clone)]
+pub struct PostgresStore {
+    client: Client,
+    clock: DatabaseClock,
+    locks: Arc<OrderLocks>,
+    spellings: Arc<UuidSpellings>,
+}
+
+impl PostgresStore {
+    /// Returns the order store of this database.
+    #[must_use]
+    pub fn new(client: Client) -> Self {
+        let clock = DatabaseClock::default();
+        let locks = Arc::new(OrderLocks::new(client.clone(), clock.clone()));
+        Self { client, clock, locks, spellings: Arc::default() }
+    }
+
+    /// Returns an ID that was loaded before in the spelling that the table of orders uses.
+    #[must_use]
+    pub fn stored_id(&self, id: &OrderId) -> OrderId {
+        self.spellings.stored_id(id)
+    }
+
+    /// Checks that orders can be loaded, and returns the database's time.
+    ///
+    /// # Errors
+    /// As [`OrderStore::ready`].
+    pub async fn ready_to_load(&self) -> Result<ServerTime, StoreError> {
+        ready::ready_to_load(&self.client, &self.clock).await
+    }
+
+    /// Returns the reason why this user could not close or pay orders, such as a missing right. Runs no change.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database does not answer.
+    pub async fn closing_problem(&self) -> Result<Option<String>, StoreError> {
+        ready::closing_problem(&self.client).await
+    }
+}
+
+/// Returns the statements that run for every order, by name. Tests examine their query plans.
+#[must_use]
+pub fn order_statements() -> [(&'static str, &'static str); 6] {
+    [
+        ("load", load::LOAD),
+        ("lock", LOCK_ORDERS),
+        ("close", &close::CLOSE),
+        ("pay", &pay::PAY),
+        ("refunded_or_shared", &REFUNDED_OR_SHARED),
+        ("open_payments", open_payments::OPEN_PAYMENTS),
+    ]
+}
+
+#[async_trait]
+impl OrderStore for PostgresStore {
+    async fn load(&self, ids: &[OrderId], gateway: Option<&str>) -> StoreResult<LoadedOrder> {
+        let mut reply = load::load(&self.client, &self.clock, ids, gateway).await?;
+        let is_unknown = |id: &&OrderId| matches!(reply.items.get(*id), Some(ItemReply::Unknown));
+        let mut candidates: Vec<(&OrderId, OrderId)> = Vec::new();
+        for id in ids.iter().filter(is_unknown) {
+            candidates.extend(id.other_spellings().into_iter().map(|spelling| (id, spelling)));
+        }
+        if candidates.is_empty() {
+            return Ok(reply);
+        }
+        let spellings: HashSet<OrderId> = candidates.iter().map(|(_, spelling)| spelling.clone()).collect();
+        let spellings: Vec<OrderId> = spellings.into_iter().collect();
+        let found = load::load(&self.client, &self.clock, &spellings, gateway).await?;
+        for (id, spelling) in candidates {
+            if let Some(item) = found.items.get(&spelling).filter(|item| **item != ItemReply::Unknown) {
+                reply.items.insert(id.clone(), item.clone());
+                self.spellings.insert(id.clone(), spelling);
+            }
+        }
+        Ok(reply)
+    }
+
+    async fn settle(
+        &self,
+        requests: &[CloseRequest],
+        by: &Actor,
+        trace: Option<&TraceParent>,
+    ) -> StoreResult<ClosedOrder> {
+        let close = async |requests: &[CloseRequest]| {
+            let columns = close::columns(by, trace, false);
+            close::reply(self.locks.run(requests, |request| &request.id, &close::CLOSE, columns).await?)
+        };
+        match self.spellings.translate(requests, |request| &mut request.id) {
+            Some(translation) => Ok(translation.reply(close(&translation.items).await?)),
+            None => close(requests).await,
+        }
+    }
+
+    fn can_close_due(&self) -> bool {
+        true
+    }
+
+    async fn close_due(&self, ids: &[OrderId], by: &Actor, trace: Option<&TraceParent>) -> StoreResult<ClosedOrder> {
+        let close = async |ids: &[OrderId]| {
+            close::reply(self.locks.run(ids, |id| id, &close::CLOSE, close::columns_of_due(by, trace)).await?)
+        };
+        match self.spellings.translate(ids, |id| id) {
+            Some(translation) => Ok(translation.reply(close(&translation.items).await?)),
+            None => close(ids).await,
+        }
+    }
+
+    async fn pay(&self, payments: &[Payment], by: &Actor, trace: Option<&TraceParent>) -> StoreResult<PaymentOutcome> {
+        let pay = async |payments: &[Payment]| {
+            let columns = pay::columns(by, trace);
+            pay::reply(self.locks.run(payments, |payment| &payment.id, &pay::PAY, columns).await?)
+        };
+        match self.spellings.translate(payments, |payment| &mut payment.id) {
+            Some(translation) => Ok(translation.reply(pay(&translation.items).await?)),
+            None => pay(payments).await,
+        }
+    }
+
+    async fn record_trade_notes(&self, notes: &[TradeNote]) -> Result<(), StoreError> {
+        let notes = notes.iter().cloned().map(|note| TradeNote { id: self.spellings.stored_id(&note.id), ..note });
+        trade_notes::record(&self.client, &notes.collect::<Vec<_>>()).await
+    }
+
+    async fn record_unmatched_payments(&self, payments: &[UnmatchedPayment]) -> Result<(), StoreError> {
+        let payments = payments.iter().cloned().map(|payment| UnmatchedPayment {
+            id: payment.id.as_ref().map(|id| self.spellings.stored_id(id)),
+            ..payment
+        });
+        unmatched_payments::record(&self.client, &payments.collect::<Vec<_>>()).await
+    }
+
+    async fn is_payment_recorded(&self, payment: &Payment) -> Result<bool, StoreError> {
+        let (id, transaction) = (self.spellings.stored_id(&payment.id), &payment.receipt.transaction_id);
+        query_value(&self.client, IS_PAYMENT_RECORDED, &[&id.as_str(), transaction, &payment.gateway]).await
+    }
+
+    async fn ready(&self) -> Result<ServerTime, StoreError> {
+        ready::ready(&self.client, &self.clock, &self.locks).await
+    }
+
+    async fn backdated(&self, ids: &[OrderId]) -> Result<HashSet<OrderId>, StoreError> {
+        overdue::backdated(&self.client, ids).await
+    }
+
+    async fn return_to_outbox(&self, timeouts: &[EarlyTimeout]) -> Result<Option<ServerTime>, StoreError> {
+        early_timeouts::return_to_outbox(&self.client, &self.clock, timeouts).await.map(Some)
+    }
+
+    async fn ended_with_open_payments(&self, orders_max: usize) -> Result<Vec<OrderId>, StoreError> {
+        open_payments::ended_orders(&self.client, orders_max).await
+    }
+
+    async fn overdue(&self, page: &PageRequest) -> Result<Option<OverduePage>, StoreError> {
+        overdue::page(&self.client, page).await.map(Some)
+    }
+}

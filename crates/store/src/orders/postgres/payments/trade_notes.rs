@@ -1,0 +1,74 @@
+use std::time::Duration;
+
+use database::Client;
+
+use crate::sql::{agreeing_array, is_connection_error};
+use crate::{StoreError, TradeFinding, TradeNote};
+
+/// Beginning of the numbers of trades that belong to a combined payment: `combined:PAYMENT:TRADE`.
+const COMBINED: &str = "combined:";
+
+/// Records what gateways have reported about trades that are not paid.
+pub(crate) async fn record(client: &Client, notes: &[TradeNote]) -> Result<(), StoreError> {
+    if notes.is_empty() {
+        return Ok(());
+    }
+    // All transactions lock rows by ascending ID, which prevents deadlocks.
+    let mut notes = notes.to_vec();
+    notes.sort_unstable_by(|a, b| (&a.id, &a.gateway, &a.trade_no).cmp(&(&b.id, &b.gateway, &b.trade_no)));
+    let texts = |of: fn(&TradeNote) -> &str| notes.iter().map(of).collect::<Vec<_>>();
+    let ids = texts(|note| note.id.as_str());
+    let (gateways, trade_nos) = (texts(|note| &note.gateway), texts(|note| &note.trade_no));
+    let findings = texts(|note| note.finding.as_str());
+    let next_query = notes.iter().find_map(|note| note.next_query);
+    let exist: Vec<bool> = notes.iter().map(|note| note.exists).collect();
+    insert(client, [&ids, &gateways, &trade_nos, &findings], &exist, next_query).await?;
+    let is_closed_part = |note: &&TradeNote| note.finding == TradeFinding::Gone && combined_payment(note).is_some();
+    for note in notes.iter().filter(is_closed_part) {
+        close_combined(client, note).await?;
+    }
+    Ok(())
+}
+
+/// Returns the beginning that the numbers of all trades of a combined payment at WeChat Pay share, or `None` if the
+/// trade belongs to none.
+fn combined_payment(note: &TradeNote) -> Option<&str> {
+    // The name of a replaced account follows after an `@`.
+    if note.gateway.split('@').next() != Some("wechat") {
+        return None;
+    }
+    let own = note.trade_no.strip_prefix(COMBINED)?.find(':')?;
+    Some(&note.trade_no[..COMBINED.len() + own + 1])
+}
+
+/// Records that the other trades of a combined payment are closed, too, because the gateway closes them together. They
+/// belong to other orders, whose customers need new trades.
+async fn close_combined(client: &Client, note: &TradeNote) -> Result<(), StoreError> {
+    let closed = client.within(is_connection_error, async |client| {
+        let close = "update payments set state = 'closed'
+                     where state = 'open' and trade_no like 'combined:%' and gateway = $1
+                       and trade_no >= $2 and trade_no < rtrim($2, ':') || ';'";
+        client.execute(&client.prepare_cached(close).await?, &[&note.gateway, &combined_payment(note)]).await
+    });
+    Ok(closed.await.map(drop)?)
+}
+
+/// Runs the statement without notes, which shows whether notes can be recorded.
+pub(crate) async fn dry_run(client: &Client) -> Result<(), StoreError> {
+    insert(client, [&Vec::new(), &Vec::new(), &Vec::new(), &Vec::new()], &[], None).await
+}
+
+async fn insert(
+    client: &Client,
+    columns: [&Vec<&str>; 4],
+    exist: &[bool],
+    next_query: Option<Duration>,
+) -> Result<(), StoreError> {
+    let [ids, gateways, trade_nos, findings] = columns;
+    let next_query_s = next_query.unwrap_or_default().as_secs_f64();
+    let inserted = client.within(is_connection_error, async |client| {
+        let insert = client.prepare_cached(include_str!("trade_notes.sql")).await?;
+        client.execute(&insert, &[ids, gateways, trade_nos, findings, &agreeing_array(), &next_query_s, &exist]).await
+    });
+    Ok(inserted.await.map(drop)?)
+}

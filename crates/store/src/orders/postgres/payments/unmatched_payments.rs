@@ -1,0 +1,33 @@
+use database::Client;
+use order::is_currency;
+use tokio_postgres::types::ToSql;
+
+use crate::sql::is_connection_error;
+use crate::{StoreError, UnmatchedPayment};
+
+/// Records money that cannot be credited.
+pub(crate) async fn record(client: &Client, payments: &[UnmatchedPayment]) -> Result<(), StoreError> {
+    let texts = |of: fn(&UnmatchedPayment) -> &str| payments.iter().map(of).collect::<Vec<_>>();
+    let ids = texts(|payment| payment.id.as_ref().map_or(&payment.trade_no, |id| id.as_str()));
+    let (gateways, trade_nos) = (texts(|payment| &payment.gateway), texts(|payment| &payment.trade_no));
+    // PostgreSQL accepts no zero byte in a text.
+    let clean = |text: &String| text.replace('\0', "\u{fffd}");
+    let transactions: Vec<_> =
+        payments.iter().map(|payment| payment.money.transaction_id.as_ref().map(clean)).collect();
+    let amounts = || {
+        let is_valid = |money: &&order::Money| money.minor >= 0 && is_currency(&money.currency);
+        payments.iter().map(move |payment| payment.money.amount.as_ref().filter(is_valid))
+    };
+    let minors: Vec<_> = amounts().map(|amount| amount.map(|amount| amount.minor)).collect();
+    let currencies: Vec<_> = amounts().map(|amount| amount.map(|amount| amount.currency.as_str())).collect();
+    let problems: Vec<String> = payments.iter().map(|payment| clean(&payment.problem)).collect();
+    let went_back: Vec<bool> = payments.iter().map(|payment| payment.went_back).collect();
+    let reports: Vec<&[u8]> = payments.iter().map(|payment| payment.money.said.as_slice()).collect();
+    let recorded = client.within(is_connection_error, async |client| {
+        let record = client.prepare_cached(include_str!("unmatched_payments.sql")).await?;
+        let columns: [&(dyn ToSql + Sync); 9] =
+            [&ids, &gateways, &trade_nos, &transactions, &minors, &currencies, &problems, &reports, &went_back];
+        client.execute(&record, &columns).await
+    });
+    Ok(recorded.await.map(drop)?)
+}

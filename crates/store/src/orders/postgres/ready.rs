@@ -1,0 +1,64 @@
+use database::{Client, ServerTime};
+use trace::TraceParent;
+
+use super::load;
+use super::locks::{OrderLocks, arguments};
+use super::payments::{trade_notes, unmatched_payments};
+use super::settle::{close, pay};
+use crate::orders::unfit_columns;
+use crate::sql::{DatabaseClock, query_rows};
+use crate::{Actor, StoreError};
+
+/// Runs each statement without orders. This finds faults that concern every order, such as a missing right, table or
+/// column, a view that cannot be updated, or an unsuitable type, but no fault of a single order. Returns the database's
+/// time.
+pub(super) async fn ready(
+    client: &Client,
+    clock: &DatabaseClock,
+    locks: &OrderLocks,
+) -> Result<ServerTime, StoreError> {
+    let (by, trace) = (Actor::on_timeout("worker"), None::<&TraceParent>);
+    let tried = async {
+        load::load(client, clock, &[], None).await?;
+        locks.dry_run(&close::CLOSE, &close::columns(&by, trace, false)(&[])).await.map_err(StoreError::from)?;
+        locks.dry_run(&pay::PAY, &pay::columns(&by, trace)(&[])).await.map_err(StoreError::from)?;
+        trade_notes::dry_run(client).await?;
+        unmatched_payments::record(client, &[]).await?;
+        clock.query(client).await
+    };
+    as_fault_of_all(client, tried.await).await
+}
+
+/// As [`ready`], but only for the statement that loads orders.
+pub(super) async fn ready_to_load(client: &Client, clock: &DatabaseClock) -> Result<ServerTime, StoreError> {
+    let tried = async {
+        load::load(client, clock, &[], None).await?;
+        clock.query(client).await
+    };
+    as_fault_of_all(client, tried.await).await
+}
+
+/// Has the statements that settle orders planned, for which PostgreSQL checks rights and views. Returns its refusal.
+pub(super) async fn closing_problem(client: &Client) -> Result<Option<String>, StoreError> {
+    let by = Actor::on_timeout("worker");
+    let statements =
+        [(&close::CLOSE, close::columns(&by, None, false)(&[])), (&pay::PAY, pay::columns(&by, None)(&[]))];
+    for (statement, columns) in statements {
+        match query_rows(client, &format!("explain {}", **statement), &arguments(&columns)).await {
+            Err(StoreError::Refused(problem)) => return Ok(Some(problem)),
+            planned => drop(planned?),
+        }
+    }
+    Ok(None)
+}
+
+/// Converts the refusal of a statement without orders, which would be that of every order.
+async fn as_fault_of_all(client: &Client, tried: Result<ServerTime, StoreError>) -> Result<ServerTime, StoreError> {
+    let problem = match tried {
+        Err(StoreError::Refused(text)) => text,
+        other => return other,
+    };
+    // PostgreSQL reports a column of a wrong type as a missing operator. The name of the column helps more.
+    let unfit = unfit_columns(client).await.unwrap_or_default();
+    Err(StoreError::Misconfigured(if unfit.is_empty() { problem } else { unfit.join("; ") }))
+}

@@ -1,0 +1,295 @@
+//! Rows about remote orders. Payments, log, events and refunds of a remote order refer to its row, as they refer to an
+//! order of the database. The shop's service decides the status of the order; the row has the status up to which
+//! everything is recorded.
+
+mod begun_closes;
+mod remote_order;
+mod shop_search;
+mod upsert_columns;
+
+use std::collections::{HashMap, HashSet};
+
+use database::{Client, ServerTime};
+use order::{OrderId, OrderStatus};
+use time::OffsetDateTime;
+use tokio_postgres::types::ToSql;
+use trace::TraceParent;
+
+pub use self::begun_closes::{Attempt, BegunClose, BegunCloses};
+pub use self::remote_order::{RemoteOrder, RemotePayment};
+pub(crate) use self::shop_search::pending_orders;
+pub use self::shop_search::{PendingOrder, SearchState, ShopOutage, ShopSearch};
+use self::upsert_columns::{ORDERS_MAX, UPSERT, UpsertColumns};
+use super::PostgresStore;
+use super::locks::FirstStatement;
+use super::settle::{REFUNDED_OR_SHARED, close, pay};
+use crate::sql::{is_connection_error, query_rows, query_value};
+use crate::{Actor, CloseRequest, ClosedOrder, OrderStore as _, Payment, PaymentOutcome, StoreError, StoreResult};
+
+/// Table of the rows about remote orders.
+#[derive(Clone)]
+pub struct RemoteOrderTable {
+    store: PostgresStore,
+}
+
+const SET_STATUSES: &str = include_str!("set_statuses.sql");
+
+impl RemoteOrderTable {
+    /// Returns the table of this database.
+    #[must_use]
+    pub fn new(client: Client) -> Self {
+        Self { store: PostgresStore::new(client) }
+    }
+
+    /// Returns the rows as an order store, which records everything about payments.
+    #[must_use]
+    pub fn store(&self) -> &PostgresStore {
+        &self.store
+    }
+
+    /// Returns these orders without those whose rows show that they are held since a switch.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the rows cannot be read.
+    pub async fn without_held(&self, mut ids: Vec<OrderId>) -> Result<Vec<OrderId>, StoreError> {
+        let find =
+            "select o.id from order_book b join orders o on o.id = any($1) and o.payment_deadline < b.held_before
+                    where b.is_only and o.status = 'pending' and not exists (
+                        select from order_log l where l.order_id = o.id and l.at >= b.switched_at)";
+        let texts: Vec<&str> = ids.iter().map(OrderId::as_str).collect();
+        let rows = query_rows(&self.store.client, find, &[&texts]).await?;
+        let held: HashSet<&str> = rows.iter().map(|row| row.try_get(0)).collect::<Result<_, _>>()?;
+        ids.retain(|id| !held.contains(id.as_str()));
+        Ok(ids)
+    }
+
+    /// Returns the orders that these payments may revive if the timeout has closed them. Pending ones count, because
+    /// they may close before the payment reaches the shop.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the rows cannot be read.
+    pub async fn accepting_late(&self, payments: &[Payment]) -> Result<HashSet<OrderId>, StoreError> {
+        let ids: Vec<&str> = payments.iter().map(|payment| payment.id.as_str()).collect();
+        let paid_at: Vec<Option<OffsetDateTime>> = payments.iter().map(|payment| payment.receipt.paid_at).collect();
+        let find = "select overdue_accepts_late($1, $2)";
+        let accepting: Vec<String> = query_value(&self.store.client, find, &[&ids, &paid_at]).await?;
+        Ok(accepting.iter().filter_map(|id| OrderId::new(id).ok()).collect())
+    }
+
+    /// Inserts and updates rows as the shop's service reports the orders. Existing rows keep their status, which
+    /// [`RemoteOrderTable::set_statuses`] changes.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the rows cannot be written.
+    pub async fn upsert(&self, orders: &[RemoteOrder]) -> Result<(), StoreError> {
+        if orders.is_empty() {
+            return self.execute(UPSERT, &UpsertColumns::of(orders).parameters()).await;
+        }
+        for part in orders.chunks(ORDERS_MAX) {
+            self.execute(UPSERT, &UpsertColumns::of(part).parameters()).await?;
+        }
+        Ok(())
+    }
+
+    /// Changes the status of rows from the first to the second, as the shop's service reports it. Rows with another
+    /// status stay as they are. The log stores the reason.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the rows cannot be written.
+    pub async fn set_statuses(
+        &self,
+        orders: &[(OrderId, OrderStatus, OrderStatus)],
+        reason: &str,
+    ) -> Result<(), StoreError> {
+        if orders.is_empty() {
+            return Ok(());
+        }
+        self.change_statuses(orders, reason).await
+    }
+
+    /// Records payments. The shop has reported how each finds its order: pending (the payment pays it), cancelled (the
+    /// payment is late) or paid (by another payment). The row gets that status in the same transaction, so that no
+    /// other process can make it a different payment, for example by recording a close.
+    ///
+    /// # Errors
+    /// [`StoreError`] if nothing was recorded, or if the result is unknown.
+    pub async fn record_payments(
+        &self,
+        found: &[(&Payment, OrderStatus)],
+        by: &Actor,
+        trace: Option<&TraceParent>,
+    ) -> StoreResult<PaymentOutcome> {
+        let statuses: FirstStatement<(&Payment, OrderStatus)> = (SET_STATUSES, |found| {
+            vec![
+                Box::new(found.iter().map(|(payment, _)| payment.id.as_str()).collect::<Vec<_>>()),
+                Box::new(found.iter().map(|(_, status)| status.as_str()).collect::<Vec<_>>()),
+                Box::new("status reported by the shop"),
+                Box::new(found.iter().map(|(payment, _)| &payment.receipt.transaction_id).collect::<Vec<_>>()),
+                Box::new(vec![None::<&str>; found.len()]),
+            ]
+        });
+        let columns = pay::columns_of(by, trace, |(payment, _): &(&Payment, OrderStatus)| payment);
+        let paid = self.store.locks.run_after(Some(statuses), found, |(payment, _)| &payment.id, &pay::PAY, columns);
+        pay::reply(paid.await?)
+    }
+
+    async fn change_statuses(
+        &self,
+        orders: &[(OrderId, OrderStatus, OrderStatus)],
+        reason: &str,
+    ) -> Result<(), StoreError> {
+        let ids: Vec<&str> = orders.iter().map(|(id, ..)| id.as_str()).collect();
+        let expected: Vec<&str> = orders.iter().map(|(_, from, _)| from.as_str()).collect();
+        let statuses: Vec<&str> = orders.iter().map(|(.., to)| to.as_str()).collect();
+        let transactions = vec![None::<&str>; orders.len()];
+        self.execute(SET_STATUSES, &[&ids, &statuses, &reason, &transactions, &expected]).await
+    }
+
+    /// Returns the orders of those payments whose transaction is refunded or pays another trade. Such a payment does
+    /// not pay its order, whatever the shop reports.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the payments cannot be queried.
+    pub async fn refunded_or_shared(&self, payments: &[Payment]) -> Result<HashSet<OrderId>, StoreError> {
+        let texts = |of: fn(&Payment) -> &str| payments.iter().map(of).collect::<Vec<&str>>();
+        let (ids, gateways) = (texts(|payment| payment.id.as_str()), texts(|payment| &payment.gateway));
+        let (trade_nos, transactions) =
+            (texts(|payment| &payment.trade_no), texts(|payment| &payment.receipt.transaction_id));
+        let combined: Vec<bool> = payments.iter().map(|payment| payment.receipt.combined).collect();
+        let rows = self.store.client.within(is_connection_error, async |client| {
+            let find = client.prepare_cached(&REFUNDED_OR_SHARED).await?;
+            client.query(&find, &[&ids, &gateways, &trade_nos, &transactions, &combined]).await
+        });
+        let mut found = HashSet::new();
+        for row in rows.await? {
+            found.extend(OrderId::new(row.try_get("id")?).ok());
+        }
+        Ok(found)
+    }
+
+    /// Returns the orders of those requests whose idempotency key is recorded, so that the close was made before.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the keys cannot be queried.
+    pub async fn recorded_closes(&self, requests: &[CloseRequest]) -> Result<HashSet<OrderId>, StoreError> {
+        if requests.is_empty() {
+            return Ok(HashSet::new());
+        }
+        let keys: Vec<String> = requests.iter().map(CloseRequest::idempotency_key).collect();
+        let rows = self.store.client.within(is_connection_error, async |client| {
+            let find = client.prepare_cached("select key from idempotency_keys where key = any($1)").await?;
+            client.query(&find, &[&keys]).await
+        });
+        let mut recorded = HashSet::new();
+        for row in rows.await? {
+            recorded.insert(row.try_get::<_, String>("key")?);
+        }
+        let requests = requests.iter().zip(&keys).filter(|(_, key)| recorded.contains(*key));
+        Ok(requests.map(|(request, _)| request.id.clone()).collect())
+    }
+
+    /// Records payments that the shop had recorded before it ended their orders. The shop refunds them itself.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the rows cannot be written.
+    pub async fn record_paid_then_cancelled(&self, payments: &[&Payment]) -> Result<(), StoreError> {
+        if payments.is_empty() {
+            return Ok(());
+        }
+        let texts = |of: fn(&Payment) -> &str| payments.iter().map(|payment| of(payment)).collect::<Vec<&str>>();
+        let (ids, gateways) = (texts(|payment| payment.id.as_str()), texts(|payment| &payment.gateway));
+        let (trade_nos, transactions) =
+            (texts(|payment| &payment.trade_no), texts(|payment| &payment.receipt.transaction_id));
+        let paid_at: Vec<Option<OffsetDateTime>> = payments.iter().map(|payment| payment.receipt.paid_at).collect();
+        let combined: Vec<bool> = payments.iter().map(|payment| payment.receipt.combined).collect();
+        let columns: [&(dyn ToSql + Sync); 6] = [&ids, &gateways, &trade_nos, &transactions, &paid_at, &combined];
+        self.execute(include_str!("record_paid_then_cancelled.sql"), &columns).await
+    }
+
+    /// Publishes an event for each of these payments, unless that was done before. The shop has not recorded them.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the events cannot be written.
+    pub async fn announce_unrecorded(&self, payments: &[&Payment]) -> Result<(), StoreError> {
+        if payments.is_empty() {
+            return Ok(());
+        }
+        let texts = |of: fn(&Payment) -> &str| payments.iter().map(|payment| of(payment)).collect::<Vec<&str>>();
+        let (ids, gateways) = (texts(|payment| payment.id.as_str()), texts(|payment| &payment.gateway));
+        let (transactions, currencies) =
+            (texts(|payment| &payment.receipt.transaction_id), texts(|payment| &payment.receipt.amount.currency));
+        let paid_at: Vec<Option<OffsetDateTime>> = payments.iter().map(|payment| payment.receipt.paid_at).collect();
+        let amounts: Vec<i64> = payments.iter().map(|payment| payment.receipt.amount.minor).collect();
+        let columns: [&(dyn ToSql + Sync); 6] = [&ids, &gateways, &transactions, &paid_at, &amounts, &currencies];
+        self.execute(include_str!("announce_unrecorded.sql"), &columns).await
+    }
+
+    /// Returns the transactions by which these orders were paid, for those whose rows are paid.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the rows cannot be queried.
+    pub async fn paying_transactions(
+        &self,
+        ids: impl Iterator<Item = &OrderId>,
+    ) -> Result<HashMap<OrderId, String>, StoreError> {
+        let ids: Vec<&str> = ids.map(OrderId::as_str).collect();
+        if ids.is_empty() {
+            return Ok(HashMap::new());
+        }
+        let rows = self.store.client.within(is_connection_error, async |client| {
+            let find = "select id, transaction_id from orders where id = any($1) and status = 'paid' and transaction_id is not null";
+            client.query(&client.prepare_cached(find).await?, &[&ids]).await
+        });
+        let mut paid = HashMap::new();
+        for row in rows.await? {
+            let transaction = row.try_get("transaction_id")?;
+            paid.extend(OrderId::new(row.try_get("id")?).ok().map(|id| (id, transaction)));
+        }
+        Ok(paid)
+    }
+
+    /// Checks that rows can be written, as far as that does not depend on single orders.
+    ///
+    /// # Errors
+    /// [`StoreError::Misconfigured`] names a fault that concerns every order.
+    pub async fn ready(&self) -> Result<ServerTime, StoreError> {
+        let time = self.store.ready().await?;
+        let tried = async {
+            self.upsert(&[]).await?;
+            self.change_statuses(&[], "").await?;
+            self.refunded_or_shared(&[]).await.map(drop)
+        };
+        match tried.await {
+            Err(StoreError::Refused(text)) => Err(StoreError::Misconfigured(text)),
+            other => other.map(|()| time),
+        }
+    }
+
+    /// Records that the shop's service has closed these orders, with log, event and the next query of their trades.
+    /// Each close is recorded once.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the rows cannot be written.
+    pub async fn record_closes(
+        &self,
+        requests: &[CloseRequest],
+        by: &Actor,
+        trace: Option<&TraceParent>,
+    ) -> StoreResult<ClosedOrder> {
+        let columns = close::columns(by, trace, true);
+        close::reply(self.store.locks.run(requests, |request| &request.id, &close::CLOSE, columns).await?)
+    }
+
+    /// Returns the record of closes that have begun.
+    #[must_use]
+    pub fn begun_closes(&self) -> BegunCloses {
+        BegunCloses::new(self.store.client.clone())
+    }
+
+    async fn execute(&self, statement: &str, columns: &[&(dyn ToSql + Sync)]) -> Result<(), StoreError> {
+        let executed = self.store.client.within(is_connection_error, async |client| {
+            client.execute(&client.prepare_cached(statement).await?, columns).await
+        });
+        Ok(executed.await.map(drop)?)
+    }
+}

@@ -1,0 +1,85 @@
+use std::collections::HashMap;
+use std::sync::LazyLock;
+
+use order::{OrderId, RELEASE_STOCK};
+use time::OffsetDateTime;
+use trace::TraceParent;
+
+use super::{AGREEING, TRANSACTION_USE};
+use crate::orders::postgres::locks::{Columns, Locked, locked};
+use crate::sql::{ANNOUNCE_EVENTS, CLOCK};
+use crate::{Actor, ItemReply, Payment, PaymentOutcome, Reply, StoreError, StoreResult};
+
+/// Records payments. The parts run as one statement, and each uses the results of those before it.
+pub(crate) static PAY: LazyLock<String> = LazyLock::new(|| {
+    [
+        AGREEING,
+        CLOCK,
+        include_str!("payment_input.sql"),
+        TRANSACTION_USE,
+        include_str!("record_payments.sql"),
+        RELEASE_STOCK,
+        include_str!("log_payments.sql"),
+        ANNOUNCE_EVENTS,
+        include_str!("return_payments.sql"),
+    ]
+    .concat()
+});
+
+/// Returns a function that makes the arguments of [`PAY`] for some payments.
+pub(crate) fn columns<'a>(
+    by: &'a Actor,
+    trace: Option<&'a TraceParent>,
+) -> impl for<'w> Fn(&'w [Payment]) -> Columns<'w> {
+    columns_of(by, trace, |payment| payment)
+}
+
+/// As [`columns`], for items that have a payment each.
+pub(crate) fn columns_of<T>(
+    by: &Actor,
+    trace: Option<&TraceParent>,
+    payment: fn(&T) -> &Payment,
+) -> impl for<'w> Fn(&'w [T]) -> Columns<'w> {
+    let (by, trace) = (by.name.clone(), trace.map(|trace| trace.as_str().to_owned()));
+    move |items: &[T]| {
+        let payments = || items.iter().map(payment);
+        let texts = |of: fn(&Payment) -> &str| Box::new(payments().map(of).collect::<Vec<&str>>());
+        vec![
+            texts(|payment| payment.id.as_str()),
+            texts(|payment| &payment.receipt.transaction_id),
+            Box::new(payments().map(|payment| payment.receipt.paid_at).collect::<Vec<Option<OffsetDateTime>>>()),
+            Box::new(payments().map(Payment::idempotency_key).collect::<Vec<String>>()),
+            texts(|payment| &payment.gateway),
+            texts(|payment| &payment.trade_no),
+            Box::new(payments().map(|payment| payment.receipt.amount.minor).collect::<Vec<i64>>()),
+            texts(|payment| &payment.receipt.amount.currency),
+            texts(|payment| &payment.refund_no),
+            Box::new(by.clone()),
+            Box::new(trace.clone()),
+            Box::new(payments().map(|payment| payment.receipt.combined).collect::<Vec<bool>>()),
+        ]
+    }
+}
+
+/// Returns the reply for the rows of [`PAY`] and the orders that another transaction holds.
+pub(crate) fn reply(Locked { rows, held, time }: Locked) -> StoreResult<PaymentOutcome> {
+    let mut items = HashMap::with_capacity(rows.len());
+    for row in &rows {
+        let outcome = match row.try_get("outcome")? {
+            "paid" => PaymentOutcome::Paid,
+            "revived" => PaymentOutcome::Revived,
+            "late" => PaymentOutcome::Late,
+            "already" => PaymentOutcome::AlreadyRecorded,
+            "twice" => PaymentOutcome::Duplicate,
+            "disputed" => PaymentOutcome::Disputed,
+            "shared" => PaymentOutcome::Shared,
+            "returned" => PaymentOutcome::PartlyReturned,
+            "unchanged" => PaymentOutcome::Unchanged,
+            other => return Err(StoreError::Refused(format!("{other:?} is not an outcome of a payment"))),
+        };
+        let Ok(id) = OrderId::new(row.try_get("id")?) else { continue };
+        items.insert(id, ItemReply::Done(outcome));
+    }
+    items.extend(held.into_iter().map(|id| (id, locked())));
+    Ok(Reply { time, items })
+}

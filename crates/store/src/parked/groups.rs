@@ -1,0 +1,64 @@
+use time::OffsetDateTime;
+use tokio_postgres::Row;
+
+use super::ParkedTable;
+use crate::StoreError;
+use crate::sql::is_connection_error;
+
+/// Summary of the held messages with the same reason.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ParkedGroup {
+    /// Reason for parking.
+    pub reason: String,
+    /// Number of messages.
+    pub messages: i64,
+    /// Time at which the first message was parked.
+    pub first_at: OffsetDateTime,
+    /// Time at which the last message was parked.
+    pub last_at: OffsetDateTime,
+    /// Detail of the last message.
+    pub detail: Option<String>,
+    /// ID of the last message.
+    pub last_id: i64,
+}
+
+impl ParkedTable {
+    /// Returns the held messages by reason, the largest group first.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database cannot be queried.
+    pub async fn groups(&self) -> Result<Vec<ParkedGroup>, StoreError> {
+        let rows = self.client.within(is_connection_error, async |client| {
+            let groups = "select reason, count(*) as messages, min(first_at) as first_at, max(last_at) as last_at,
+                              (array_agg(detail order by last_at desc))[1] as detail, max(id) as last_id
+                          from parked where state = 'held' group by reason order by messages desc, reason";
+            client.query(groups, &[]).await
+        });
+        rows.await?.iter().map(group).collect()
+    }
+
+    /// Returns the held messages by reason, by ascending reason. Groups are counted up to `count_max + 1`, which means
+    /// "more than `count_max`". The times are those of the rows with the lowest and the highest ID.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database cannot be queried.
+    pub async fn groups_up_to(&self, count_max: i64) -> Result<Vec<ParkedGroup>, StoreError> {
+        let bound = count_max.saturating_add(1);
+        let rows = self.client.within(is_connection_error, async |client| {
+            let groups = client.prepare_cached(include_str!("group_counts.sql")).await?;
+            client.query(&groups, &[&bound]).await
+        });
+        rows.await?.iter().map(group).collect()
+    }
+}
+
+fn group(row: &Row) -> Result<ParkedGroup, StoreError> {
+    Ok(ParkedGroup {
+        reason: row.try_get("reason")?,
+        messages: row.try_get("messages")?,
+        first_at: row.try_get("first_at")?,
+        last_at: row.try_get("last_at")?,
+        detail: row.try_get("detail")?,
+        last_id: row.try_get("last_id")?,
+    })
+}

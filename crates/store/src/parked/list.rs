@@ -1,0 +1,173 @@
+//! Pages and counts of parked messages. Lists leave out bytes and headers, which may be large.
+
+use time::OffsetDateTime;
+use tokio_postgres::Row;
+use tokio_postgres::types::ToSql;
+
+use super::filter::{MATCHES, ParkedFilter, ParkedState, matching_page};
+use crate::StoreError;
+use crate::parked::{COLUMNS as ALL_COLUMNS, ParkedRow, ParkedTable, parked_row};
+use crate::sql::is_connection_error;
+
+/// Parked message without its bytes and headers.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ParkedEntry {
+    /// ID of the message in the table.
+    pub id: i64,
+    /// Code of [`order::ParkReason`], or a reason from the broker.
+    pub reason: String,
+    /// Explanation of the reason.
+    pub detail: Option<String>,
+    /// Orders that the message names.
+    pub orders: Vec<String>,
+    /// Number of times that the message was parked.
+    pub times: i64,
+    /// Time at which the message was first parked.
+    pub first_at: OffsetDateTime,
+    /// Time at which the message was last parked.
+    pub last_at: OffsetDateTime,
+    /// State: `held`, `requeued` or `dropped`.
+    pub state: String,
+    /// Reason for the last change, if no person dropped the message.
+    pub note: Option<String>,
+    /// Time at which the message was requeued or dropped.
+    pub changed_at: Option<OffsetDateTime>,
+    /// Author of that change.
+    pub changed_by: Option<String>,
+}
+
+const COLUMNS: &str = "id, reason, detail, orders, times, first_at, last_at, state, note, changed_at, changed_by";
+
+impl ParkedTable {
+    /// Returns up to `count_max` messages that match the filter and the state, by ascending ID. The range starts after
+    /// its first ID and includes its last.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database cannot be queried.
+    pub async fn page(
+        &self,
+        filter: &ParkedFilter,
+        state: ParkedState,
+        range: (i64, i64),
+        count_max: i64,
+    ) -> Result<Vec<ParkedRow>, StoreError> {
+        self.matching_rows(ALL_COLUMNS, filter, state, range, count_max).await?.iter().map(parked_row).collect()
+    }
+
+    /// Returns the number of messages that match the filter and the state, and the highest ID.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database cannot be queried.
+    pub async fn count(&self, filter: &ParkedFilter, state: ParkedState) -> Result<(i64, i64), StoreError> {
+        let (ages, state) = (filter.ages(), state.as_str());
+        let row = self.client.within(is_connection_error, async |client| {
+            let count = format!("select count(*), coalesce(max(id), 0) from parked where {MATCHES}");
+            client.query_one(&count, &filter.values(&ages, &state)).await
+        });
+        let row = row.await?;
+        Ok((row.try_get(0)?, row.try_get(1)?))
+    }
+
+    /// Returns the number of messages up to the ID `until` that match the filter and the state. Counts up to
+    /// `count_max`.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database cannot be queried.
+    pub async fn count_up_to(
+        &self,
+        filter: &ParkedFilter,
+        state: ParkedState,
+        until: i64,
+        count_max: i64,
+    ) -> Result<i64, StoreError> {
+        let (ages, state) = (filter.ages(), state.as_str());
+        let row = self.client.within(is_connection_error, async |client| {
+            let count =
+                format!("select count(*) from (select from parked where {MATCHES} and id <= $10 limit $11) chosen");
+            let mut values = filter.values(&ages, &state);
+            values.extend([&until as &(dyn ToSql + Sync), &count_max]);
+            client.query_one(&count, &values).await
+        });
+        Ok(row.await?.try_get(0)?)
+    }
+
+    /// Returns the messages of [`ParkedTable::page`] without bytes and headers.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database cannot be queried.
+    pub async fn entries(
+        &self,
+        filter: &ParkedFilter,
+        state: ParkedState,
+        range: (i64, i64),
+        count_max: i64,
+    ) -> Result<Vec<ParkedEntry>, StoreError> {
+        self.matching_rows(COLUMNS, filter, state, range, count_max).await?.iter().map(entry).collect()
+    }
+
+    /// Returns the IDs of the messages of [`ParkedTable::page`].
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database cannot be queried.
+    pub async fn ids(
+        &self,
+        filter: &ParkedFilter,
+        state: ParkedState,
+        range: (i64, i64),
+        count_max: i64,
+    ) -> Result<Vec<i64>, StoreError> {
+        let rows = self.matching_rows("id", filter, state, range, count_max).await?;
+        rows.iter().map(|row| Ok(row.try_get("id")?)).collect()
+    }
+
+    /// Returns the messages in any state that name an order or a timer, by ascending ID.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database cannot be queried.
+    pub async fn of_order(&self, order: &str, count_max: i64) -> Result<Vec<ParkedEntry>, StoreError> {
+        let rows = self.client.within(is_connection_error, async |client| {
+            // Materialized, so that PostgreSQL uses the index of orders even if it expects many matches.
+            let of_order = format!(
+                "with of_order as materialized (select {COLUMNS} from parked where orders @> array[$1])
+                 select * from of_order order by id limit $2"
+            );
+            client.query(&client.prepare_cached(&of_order).await?, &[&order, &count_max]).await
+        });
+        rows.await?.iter().map(entry).collect()
+    }
+
+    /// Returns these columns of the messages that match the filter and the state, by ascending ID.
+    async fn matching_rows(
+        &self,
+        columns: &str,
+        filter: &ParkedFilter,
+        state: ParkedState,
+        (after, until): (i64, i64),
+        count_max: i64,
+    ) -> Result<Vec<Row>, StoreError> {
+        let (ages, state) = (filter.ages(), state.as_str());
+        let rows = self.client.within(is_connection_error, async |client| {
+            let page = format!("select {columns} from parked where {}", matching_page());
+            let mut values = filter.values(&ages, &state);
+            values.extend([&after as &(dyn ToSql + Sync), &until, &count_max]);
+            client.query(&page, &values).await
+        });
+        Ok(rows.await?)
+    }
+}
+
+fn entry(row: &Row) -> Result<ParkedEntry, StoreError> {
+    Ok(ParkedEntry {
+        id: row.try_get("id")?,
+        reason: row.try_get("reason")?,
+        detail: row.try_get("detail")?,
+        orders: row.try_get("orders")?,
+        times: row.try_get("times")?,
+        first_at: row.try_get("first_at")?,
+        last_at: row.try_get("last_at")?,
+        state: row.try_get("state")?,
+        note: row.try_get("note")?,
+        changed_at: row.try_get("changed_at")?,
+        changed_by: row.try_get("changed_by")?,
+    })
+}

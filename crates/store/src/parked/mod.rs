@@ -1,0 +1,218 @@
+//! Table of parked messages. The worker adds them (`park_record`), operators select (`filter`), list and drop them, and
+//! `requeue` sends them again.
+
+mod filter;
+mod groups;
+mod list;
+mod park_record;
+mod requeue;
+
+use std::time::Duration;
+
+use database::Client;
+use order::ParkReason;
+use serde_json::{Map, Value};
+use time::OffsetDateTime;
+use tokio_postgres::Row;
+
+pub use self::filter::{ParkedFilter, ParkedState};
+pub use self::groups::ParkedGroup;
+pub use self::list::ParkedEntry;
+pub use self::park_record::ParkRecord;
+use self::park_record::add_one;
+pub use self::requeue::RequeuedBatch;
+use crate::StoreError;
+use crate::sql::is_connection_error;
+
+/// Parked messages of a database.
+#[derive(Clone)]
+pub struct ParkedTable {
+    pub(crate) client: Client,
+}
+
+/// Parked message with its history.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ParkedRow {
+    /// ID of the message in the table.
+    pub id: i64,
+    /// Message as it was parked.
+    pub record: ParkRecord,
+    /// Number of times that the message was parked. [`ParkRecord::at`] is the first time.
+    pub times: i64,
+    /// Time at which the message was last parked.
+    pub last_at: OffsetDateTime,
+    /// State: `held`, `requeued` or `dropped`.
+    pub state: String,
+    /// Reason for the last change, if no person dropped the message.
+    pub note: Option<String>,
+    /// Time at which the message was requeued or dropped.
+    pub changed_at: Option<OffsetDateTime>,
+    /// Author of that change.
+    pub changed_by: Option<String>,
+}
+
+/// Time for which a dropped message can be restored.
+pub const PARKED_RETENTION: Duration = Duration::from_hours(24);
+
+/// Time limit for waiting until another transaction has added its messages.
+const LOCK_TIMEOUT: &str = "10s";
+
+/// Inserts nothing. The trigger of the table waits for other transactions that add messages, so that the next statement
+/// sees these.
+const WAIT_FOR_TURN: &str = "insert into parked (reason, routing_key, body, fingerprint, first_at, last_at)
+    select '', '', '', '', now(), now() where false";
+
+pub(crate) const COLUMNS: &str =
+    "id, reason, detail, orders, routing_key, properties::text as properties, headers::text as headers, body,
+    attempts, history, times, first_at, last_at, state, note, changed_at, changed_by";
+
+impl ParkedTable {
+    /// Returns the parked messages of this database.
+    #[must_use]
+    pub fn new(client: Client) -> Self {
+        Self { client }
+    }
+
+    /// Checks that the table exists and can be written to: adds an empty message and rolls back.
+    ///
+    /// # Errors
+    /// [`StoreError`] names the fault.
+    pub async fn ready(&self) -> Result<(), StoreError> {
+        let empty = ParkRecord {
+            reason: String::new(),
+            detail: None,
+            orders: Vec::new(),
+            routing_key: String::new(),
+            properties: Map::new(),
+            headers: Map::new(),
+            body: Vec::new(),
+            attempts: 0,
+            history: Vec::new(),
+            at: OffsetDateTime::UNIX_EPOCH,
+        };
+        let tried = self.client.within(is_connection_error, async |client| {
+            let add = client.prepare_cached(include_str!("add_message.sql")).await?;
+            let transaction = client.transaction().await?;
+            add_one(&transaction, &add, &empty).await?;
+            transaction.rollback().await
+        });
+        Ok(tried.await?)
+    }
+
+    /// Adds messages, all or none. If the same message, or another one with its orders, is parked already, only its
+    /// counter rises. The call may wait for a moment, because messages are added one after another, and the row of a
+    /// message that is being requeued is locked until that has ended. Since no lower ID can appear later, an action on
+    /// all messages up to an ID handles only those that the operator has seen.
+    ///
+    /// # Errors
+    /// [`StoreError`] if no message was added, or if the result is unknown.
+    pub async fn add(&self, records: &[ParkRecord]) -> Result<(), StoreError> {
+        let added = self.client.within(is_connection_error, async |client| {
+            let add = client.prepare_cached(include_str!("add_message.sql")).await?;
+            let transaction = client.transaction().await?;
+            transaction.batch_execute(&format!("set local lock_timeout = '{LOCK_TIMEOUT}'; {WAIT_FOR_TURN}")).await?;
+            for record in records {
+                add_one(&transaction, &add, record).await?;
+            }
+            transaction.commit().await
+        });
+        Ok(added.await?)
+    }
+
+    /// Returns a message in any state.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database cannot be queried.
+    pub async fn get(&self, id: i64) -> Result<Option<ParkedRow>, StoreError> {
+        let row = self.client.within(is_connection_error, async |client| {
+            client.query_opt(&format!("select {COLUMNS} from parked where id = $1"), &[&id]).await
+        });
+        row.await?.as_ref().map(parked_row).transpose()
+    }
+
+    /// Moves messages from one state to another, and returns their number. `by` is the author of the change.
+    ///
+    /// # Errors
+    /// [`StoreError`] if no message was moved, or if the result is unknown.
+    pub async fn change(
+        &self,
+        ids: &[i64],
+        (from, to): (ParkedState, ParkedState),
+        by: &str,
+    ) -> Result<u64, StoreError> {
+        let changed = self.client.within(is_connection_error, async |client| {
+            // A message that was parked again after its drop has a new row, which stays. The old one is not restored
+            // then.
+            let change = "update parked p set state = $3,
+                              changed_at = case when $3 <> 'held' then clock_timestamp() end,
+                              changed_by = case when $3 <> 'held' then $4 end,
+                              note = case when $3 = 'held' then 'restored by ' || $4 end
+                          where id = any($1) and state = $2
+                            and ($3 <> 'held' or (
+                                not exists (select from parked h where h.state = 'held' and h.fingerprint = p.fingerprint)
+                                -- If the same message was dropped twice, the later row is restored.
+                                and not exists (
+                                    select from parked later
+                                    where later.id = any($1) and later.state = $2 and later.fingerprint = p.fingerprint and later.id > p.id)))";
+            client.execute(change, &[&ids, &from.as_str(), &to.as_str(), &by]).await
+        });
+        Ok(changed.await?)
+    }
+
+    /// Drops messages that were parked because their orders could not be settled, if all of these orders have settled
+    /// since. Checks up to `count_max` messages after the ID `after`. Returns the number of dropped messages and the ID
+    /// with which to continue, or `None` after the last message.
+    ///
+    /// # Errors
+    /// [`StoreError`] if no message was dropped, or if the result is unknown.
+    pub async fn clear_settled(&self, after: i64, count_max: i64) -> Result<(i64, Option<i64>), StoreError> {
+        let reasons: Vec<&str> = ParkReason::codes_cleared_when_settled().collect();
+        let row = self.client.within(is_connection_error, async |client| {
+            let drop_settled = client.prepare_cached(include_str!("drop_settled.sql")).await?;
+            client.query_one(&drop_settled, &[&reasons, &after, &count_max]).await
+        });
+        let row = row.await?;
+        let (checked, last): (i64, Option<i64>) = (row.try_get(0)?, row.try_get(1)?);
+        Ok((row.try_get(2)?, last.filter(|_| checked == count_max)))
+    }
+
+    /// Deletes messages that were requeued or dropped longer than [`PARKED_RETENTION`] ago.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database cannot be queried.
+    pub async fn tidy(&self) -> Result<u64, StoreError> {
+        let seconds = PARKED_RETENTION.as_secs_f64();
+        let deleted = self.client.within(is_connection_error, async |client| {
+            let delete = "delete from parked where state <> 'held' and changed_at < statement_timestamp() - $1 * interval '1 second'";
+            client.execute(delete, &[&seconds]).await
+        });
+        Ok(deleted.await?)
+    }
+}
+
+pub(crate) fn parked_row(row: &Row) -> Result<ParkedRow, StoreError> {
+    let json = |name: &str| -> Result<Map<String, Value>, StoreError> {
+        Ok(serde_json::from_str(row.try_get(name)?).unwrap_or_default())
+    };
+    Ok(ParkedRow {
+        id: row.try_get("id")?,
+        record: ParkRecord {
+            reason: row.try_get("reason")?,
+            detail: row.try_get("detail")?,
+            orders: row.try_get("orders")?,
+            routing_key: row.try_get("routing_key")?,
+            properties: json("properties")?,
+            headers: json("headers")?,
+            body: row.try_get("body")?,
+            attempts: row.try_get::<_, i32>("attempts")?.unsigned_abs(),
+            history: row.try_get("history")?,
+            at: row.try_get("first_at")?,
+        },
+        times: row.try_get("times")?,
+        last_at: row.try_get("last_at")?,
+        state: row.try_get("state")?,
+        note: row.try_get("note")?,
+        changed_at: row.try_get("changed_at")?,
+        changed_by: row.try_get("changed_by")?,
+    })
+}

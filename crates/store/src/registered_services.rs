@@ -1,0 +1,72 @@
+//! Services outside that a database uses: webhook endpoints, and the shop's order service. A copy of the database, as for
+//! tests, must not call them, because it has the orders of the other one's customers.
+
+use data_encoding::HEXLOWER;
+use database::Client;
+use sha2::{Digest, Sha256};
+
+use crate::sql::is_connection_error;
+use crate::{StoreError, TablePlace, foreign_owner, table_places};
+
+/// Kind of a service that processes call.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ServiceKind {
+    /// Endpoint that receives events.
+    Webhook,
+    /// Service of the shop that has the orders.
+    OrderService,
+}
+
+impl ServiceKind {
+    fn as_str(self) -> &'static str {
+        match self {
+            Self::Webhook => "webhook",
+            Self::OrderService => "order service",
+        }
+    }
+}
+
+/// Registers services that this process calls, each with its name and URL. Returns the names of those that another
+/// database has registered of which this one is a copy, with a description of that database.
+///
+/// # Errors
+/// [`StoreError`] if the database cannot be queried.
+pub async fn register_services(
+    client: &Client,
+    kind: ServiceKind,
+    services: &[(&str, &str)],
+) -> Result<Vec<(String, String)>, StoreError> {
+    let places = table_places(client).await?;
+    let Some(here) = places.first().map(TablePlace::mark) else { return Ok(Vec::new()) };
+    let names: Vec<&str> = services.iter().map(|(name, _)| *name).collect();
+    let fingerprints: Vec<String> = services.iter().map(|(_, url)| HEXLOWER.encode(&Sha256::digest(url))).collect();
+    let rows = client.within(is_connection_error, async |client| {
+        let register = "insert into registered_services (kind, fingerprint, name, owner)
+                        select $1, s.fingerprint, s.name, $4 from unnest($2::text[], $3::text[]) as s (fingerprint, name)
+                        on conflict do nothing";
+        client.execute(register, &[&kind.as_str(), &fingerprints, &names, &here]).await?;
+        let find = "select s.name, r.owner from unnest($2::text[], $3::text[]) as s (fingerprint, name)
+                    join registered_services r on r.kind = $1 and r.fingerprint = s.fingerprint";
+        client.query(find, &[&kind.as_str(), &fingerprints, &names]).await
+    });
+    let mut foreign = Vec::new();
+    for row in rows.await? {
+        let name = row.try_get(0)?;
+        foreign.extend(foreign_owner(&places, row.try_get(1)?).map(|owner| (name, owner)));
+    }
+    Ok(foreign)
+}
+
+/// Makes this database the owner of all accounts and services that it has on record, after it has replaced the one that
+/// registered them.
+///
+/// # Errors
+/// [`StoreError`] if the database cannot be queried.
+pub async fn claim_registrations(client: &Client) -> Result<(), StoreError> {
+    let Some(here) = table_places(client).await?.first().map(TablePlace::mark) else { return Ok(()) };
+    let claim = client.within(is_connection_error, async |client| {
+        client.execute("update gateways set owner = $1 where owner is distinct from $1", &[&here]).await?;
+        client.execute("update registered_services set owner = $1 where owner is distinct from $1", &[&here]).await
+    });
+    Ok(claim.await.map(drop)?)
+}

@@ -1,0 +1,159 @@
+//! Reminders before the deadline. A search adds a row for each reminder shortly before its time. A process claims the
+//! row, checks the order and its trades, and ends the row together with the event.
+//!
+//! Reminders are no messages in lanes, because their times follow from deadlines that may change, and because a worker
+//! of an older version would park such a message.
+
+use std::time::Duration;
+
+use database::Client;
+use order::{Deadline, OrderId};
+use time::OffsetDateTime;
+
+use crate::StoreError;
+use crate::sql::{DatabaseClock, query_rows, query_value};
+
+/// Table of the reminders.
+#[derive(Clone)]
+pub struct Reminders {
+    client: Client,
+    clock: DatabaseClock,
+}
+
+/// Search through the pending orders for the reminders of one time, by ascending deadline.
+#[derive(Debug, Clone)]
+pub struct ReminderSearch {
+    before_s: i32,
+    /// Deadline and ID of the last order that was read.
+    after: Option<(OffsetDateTime, String)>,
+}
+
+/// Reminder that this process has claimed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DueReminder {
+    /// ID of the order.
+    pub id: OrderId,
+    /// Deadline that the reminder announces.
+    pub deadline: Deadline,
+    /// Seconds from the reminder to the deadline.
+    pub before_s: i32,
+}
+
+/// Result of checking a reminder. Of the results for the trades of an order, the greatest counts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ReminderAction {
+    /// The customer has not paid, so the event is published.
+    Send,
+    /// The state of the order or of a trade is unknown, so the reminder is checked again later.
+    Retry,
+    /// The reminder is not needed.
+    Skip,
+}
+
+/// Time by which the searches run ahead. It exceeds the time between two of them, so that no reminder waits for one.
+const AHEAD: Duration = Duration::from_secs(2);
+
+/// Maximum number of orders that one statement reads.
+const PAGE_ORDERS: i64 = 1000;
+
+impl ReminderSearch {
+    /// Returns a search that begins with the orders that are due now.
+    #[must_use]
+    pub fn new(before_s: i32) -> Self {
+        Self { before_s, after: None }
+    }
+}
+
+impl Reminders {
+    /// Returns the table of this database.
+    #[must_use]
+    pub fn new(client: Client) -> Self {
+        Self { client, clock: DatabaseClock::default() }
+    }
+
+    /// Returns the time until the next attempt of a reminder, or `None` if none waits. Call it before the other
+    /// functions, because it also compares the clocks.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database cannot be queried, or if the clocks differ.
+    pub async fn next_attempt_in(&self) -> Result<Option<Duration>, StoreError> {
+        let find = "select min(next_attempt_at) as at, clock_timestamp() as now from reminders";
+        let rows = query_rows(&self.client, find, &[]).await?;
+        let now = self.clock.time_of_load(&rows)?.now();
+        let at: Option<OffsetDateTime> = rows.first().map(|row| row.try_get("at")).transpose()?.flatten();
+        Ok(at.map(|at| Duration::try_from(at - now).unwrap_or_default()))
+    }
+
+    /// Continues a search by one page, and adds its reminders. Returns true if there may be another page.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database cannot be changed.
+    pub async fn find_by_time(&self, search: &mut ReminderSearch) -> Result<bool, StoreError> {
+        let (deadline, id) = search.after.as_ref().map_or((None, ""), |(deadline, id)| (Some(deadline), id));
+        let (find, ahead_s) = (include_str!("find_by_time.sql"), AHEAD.as_secs_f64());
+        let rows = query_rows(&self.client, find, &[&search.before_s, &ahead_s, &deadline, &id, &PAGE_ORDERS]).await?;
+        let Some(last) = rows.first() else { return Ok(false) };
+        search.after = Some((last.try_get("payment_deadline")?, last.try_get("id")?));
+        Ok(last.try_get("has_more")?)
+    }
+
+    /// Adds reminders of orders that have times of their own. Returns true if there may be more.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database cannot be changed.
+    pub async fn find_by_order(&self) -> Result<bool, StoreError> {
+        let find = include_str!("find_by_order.sql");
+        Ok(query_value::<i64>(&self.client, find, &[&AHEAD.as_secs_f64(), &PAGE_ORDERS]).await? >= PAGE_ORDERS)
+    }
+
+    /// Claims up to this many due reminders for the time of `lease`, and returns those that may be needed.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database cannot be changed.
+    pub async fn claim(&self, count_max: i64, lease: Duration) -> Result<Vec<DueReminder>, StoreError> {
+        let mut due = Vec::new();
+        for row in query_rows(&self.client, include_str!("claim.sql"), &[&count_max, &lease.as_secs_f64()]).await? {
+            // An order without a valid ID cannot have an event.
+            if let (true, Ok(id)) = (row.try_get("is_needed")?, OrderId::new(row.try_get("order_id")?)) {
+                let deadline = Deadline::at(row.try_get("payment_deadline")?);
+                due.push(DueReminder { id, deadline, before_s: row.try_get("before_s")? });
+            }
+        }
+        Ok(due)
+    }
+
+    /// Records the results of claimed reminders. Returns the number of events that it has written.
+    ///
+    /// # Errors
+    /// [`StoreError`] if nothing was recorded, or if the result is unknown.
+    pub async fn record(&self, results: &[(&DueReminder, ReminderAction)]) -> Result<u64, StoreError> {
+        let name = |action| match action {
+            ReminderAction::Send => "send",
+            ReminderAction::Retry => "retry",
+            ReminderAction::Skip => "skip",
+        };
+        let deadlines: Vec<OffsetDateTime> = results.iter().map(|(due, _)| due.deadline.instant()).collect();
+        let ids: Vec<&str> = results.iter().map(|(due, _)| due.id.as_str()).collect();
+        let times: Vec<i32> = results.iter().map(|(due, _)| due.before_s).collect();
+        let actions: Vec<&str> = results.iter().map(|(_, action)| name(*action)).collect();
+        let record = include_str!("record.sql");
+        Ok(query_value::<i64>(&self.client, record, &[&deadlines, &ids, &times, &actions]).await?.unsigned_abs())
+    }
+
+    /// Deletes a page of reminders whose deadline has passed. Returns true if there may be more.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database cannot be changed.
+    pub async fn delete_old(&self) -> Result<bool, StoreError> {
+        // The ten minutes allow for a clock that is set back.
+        let delete = "with deleted as (
+                          delete from reminders where ctid = any(array(
+                              select ctid from reminders
+                              where payment_deadline < statement_timestamp() - interval '10 minutes'
+                              order by payment_deadline limit $1 for update skip locked))
+                          returning 1
+                      )
+                      select count(*) from deleted";
+        Ok(query_value::<i64>(&self.client, delete, &[&PAGE_ORDERS]).await? >= PAGE_ORDERS)
+    }
+}

@@ -1,0 +1,121 @@
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use database::{Client, ServerTime};
+use order::{ClocksDiffer, Deadline, agreeing_times, compare_clocks};
+use time::OffsetDateTime;
+use tokio_postgres::Row;
+
+use super::query_value::query_value;
+use crate::StoreError;
+
+/// `DatabaseClock` is the database's clock, compared with the clock of this process. If the two differ by more than five
+/// minutes, one of them is wrong, for example after a start without NTP, and nothing may fall due by it.
+///
+/// Two things ensure that. This process judges only by times that have passed [`DatabaseClock::time_of_load`]. Statements
+/// that close, pay or fire begin with [`CLOCK`], because a clock may also be set between load and change. Clones share
+/// what they know.
+#[derive(Clone, Default)]
+pub(crate) struct DatabaseClock(Arc<Mutex<State>>);
+
+#[derive(Default)]
+struct State {
+    latest: Option<ServerTime>,
+    /// First comparison that failed since the clocks agreed. Later errors repeat it, so that equal ones are not logged
+    /// each time.
+    difference: Option<ClocksDiffer>,
+}
+
+/// Part of a statement that compares the clocks. Before it, the part `agreeing` has the times of [`agreeing_array`].
+pub(crate) const CLOCK: &str = include_str!("clock.sql");
+
+/// Returns the first and the last time of the database that agree with the clock of this process at this moment, as an
+/// array of PostgreSQL.
+pub(crate) fn agreeing_array() -> String {
+    let (first, last) = agreeing_times(OffsetDateTime::now_utc()).into_inner();
+    format!("{{{},{}}}", Deadline::at(first), Deadline::at(last))
+}
+
+impl DatabaseClock {
+    /// Returns the time at which these rows were read, which is their column `now`.
+    ///
+    /// # Errors
+    /// [`StoreError::Unavailable`] if the clocks differ: no order or timer may be judged by this time.
+    pub(crate) fn time_of_load(&self, rows: &[Row]) -> Result<ServerTime, StoreError> {
+        // Each row has the time at which it was read, so the last row has the latest.
+        rows.last().map_or_else(|| Ok(self.latest()), |row| self.check(row.try_get("now")?))
+    }
+
+    /// Returns the time of a change, or the latest known one if nothing was changed. `rows` is the reply of a statement
+    /// with [`CLOCK`].
+    ///
+    /// # Errors
+    /// [`StoreError::Unavailable`] if the statement has changed nothing because the clocks differ.
+    pub(crate) fn time_of_change(&self, rows: &[Row]) -> Result<ServerTime, StoreError> {
+        let Some(row) = rows.last() else { return Ok(self.latest()) };
+        let checked = self.check(row.try_get("now")?);
+        // Such a statement returns only the time.
+        let is_refused = row.try_get::<_, Option<&str>>(0)?.is_none();
+        match checked {
+            Err(_) if !is_refused => Ok(self.latest()),
+            Ok(_) if is_refused => Err(StoreError::Unavailable("the database's clock has just been set".to_owned())),
+            checked => checked,
+        }
+    }
+
+    /// Queries the database's time.
+    ///
+    /// # Errors
+    /// [`StoreError::Unavailable`] if the clocks differ or the database does not answer.
+    pub(crate) async fn query(&self, client: &Client) -> Result<ServerTime, StoreError> {
+        self.check(query_value(client, "select clock_timestamp()", &[]).await?)
+    }
+
+    /// Returns the latest known time. The clock of this machine stands in until the database has returned its time.
+    pub(crate) fn latest(&self) -> ServerTime {
+        self.state().latest.unwrap_or_else(|| ServerTime::from(OffsetDateTime::now_utc()))
+    }
+
+    fn check(&self, now: OffsetDateTime) -> Result<ServerTime, StoreError> {
+        let compared = compare_clocks(now, OffsetDateTime::now_utc());
+        let mut state = self.state();
+        match compared {
+            Ok(()) => {
+                let time = ServerTime::from(now);
+                *state = State { latest: Some(time), difference: None };
+                Ok(time)
+            }
+            Err(difference) => Err(StoreError::Unavailable(state.difference.get_or_insert(difference).to_string())),
+        }
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    #[test]
+    fn the_latest_time_is_kept_and_a_wrong_one_is_not() {
+        let (clock, now) = (DatabaseClock::default(), OffsetDateTime::now_utc());
+        assert!(clock.latest().now() >= now, "this machine's clock stands in at first");
+        let ahead = now + Duration::from_mins(2);
+        assert!(clock.check(ahead).unwrap().now() >= ahead);
+        assert!(clock.check(now + Duration::from_hours(2)).is_err());
+        assert!(clock.latest().now() >= ahead && clock.latest().now() < ahead + Duration::from_mins(2));
+    }
+
+    #[test]
+    fn the_error_stays_the_same_until_the_clocks_agree() {
+        let (clock, now) = (DatabaseClock::default(), OffsetDateTime::now_utc());
+        let difference = |hours| clock.check(now + Duration::from_hours(hours)).map(drop).unwrap_err();
+        let first = difference(2);
+        assert_eq!(difference(3), first);
+        assert!(clock.check(now).is_ok());
+        assert_ne!(difference(3), first);
+    }
+}

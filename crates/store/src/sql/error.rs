@@ -1,0 +1,124 @@
+//! Meaning of PostgreSQL's errors for the orders of a call.
+
+use database::{CallError, DatabaseError, is_refused_by_row_security, means_busy};
+use tokio_postgres::error::SqlState;
+use trace::causes;
+
+/// Failure of a whole call to an order store.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum StoreError {
+    /// The store does not answer. The orders are not at fault: retry the call later.
+    #[error("the order store cannot be used now: {0}")]
+    Unavailable(String),
+    /// The store is set up wrongly, for example without a right. The orders are not at fault: retry the call later.
+    #[error("the order store is misconfigured: {0}")]
+    Misconfigured(String),
+    /// The store reports that it cannot do this now. Most often the orders are not at fault, and a retry soon succeeds.
+    /// If it does not, calls with fewer orders show whether one of them is the cause.
+    #[error("the order store is busy: {0}")]
+    Busy(String),
+    /// The call took too long, or waited too long for another transaction. Calls with fewer orders may succeed.
+    #[error("the order store was too slow: {0}")]
+    Slow(String),
+    /// The call probably has an order that breaks a rule. Calls with fewer orders show which.
+    #[error("the order store refused: {0}")]
+    Refused(String),
+}
+
+/// Failure of a call to the database.
+#[derive(Debug)]
+pub(crate) enum Failure {
+    /// The server did not answer.
+    Unavailable(String),
+    /// The server reports that it cannot do this now.
+    Busy(String),
+    /// Another transaction holds a row for longer than the lock timeout. Nothing was changed.
+    Locked(String),
+    Slow(String),
+    Refused(String),
+    /// The deployment only watches.
+    Watching(String),
+}
+
+impl From<Failure> for StoreError {
+    fn from(failure: Failure) -> Self {
+        match failure {
+            Failure::Unavailable(text) => Self::Unavailable(text),
+            Failure::Busy(text) => Self::Busy(text),
+            Failure::Locked(text) => Self::Slow(format!("another transaction holds a row locked: {text}")),
+            Failure::Slow(text) => Self::Slow(text),
+            Failure::Refused(text) => Self::Refused(text),
+            Failure::Watching(text) => Self::Misconfigured(text),
+        }
+    }
+}
+
+impl From<CallError> for Failure {
+    fn from(error: CallError) -> Self {
+        match error {
+            CallError::Driver(error) => failure(&error),
+            error => Self::Unavailable(error.to_string()),
+        }
+    }
+}
+
+impl From<CallError> for StoreError {
+    fn from(error: CallError) -> Self {
+        Failure::from(error).into()
+    }
+}
+
+impl From<DatabaseError> for StoreError {
+    fn from(error: DatabaseError) -> Self {
+        Self::Unavailable(error.to_string())
+    }
+}
+
+impl From<tokio_postgres::Error> for StoreError {
+    fn from(error: tokio_postgres::Error) -> Self {
+        failure(&error).into()
+    }
+}
+
+/// Classifies an error of the driver or the server.
+///
+/// Every code that does not stand for a busy server may be the fault of one order, because a shop's trigger can raise
+/// any code. A code for a busy server may come from a trigger, too. The crate `worker` therefore compares the order
+/// with others: if they succeed at the same time, the order is at fault.
+pub(crate) fn failure(error: &tokio_postgres::Error) -> Failure {
+    let Some(db) = error.as_db_error() else {
+        let text = causes(error);
+        return if is_conversion_error(error) { Failure::Refused(text) } else { Failure::Unavailable(text) };
+    };
+    let text = format!("{} (SQLSTATE {})", db.message(), db.code().code());
+    match db.code() {
+        // Each order would be refused. A new connection names the tables.
+        _ if is_refused_by_row_security(error) => Failure::Unavailable(text),
+        code if *code == SqlState::INSUFFICIENT_PRIVILEGE => {
+            Failure::Refused(format!("{text}; docs/database-roles.sql lists the rights that each role needs"))
+        }
+        // The guard of the watch refuses every order.
+        code if code.code() == "OV007" => Failure::Watching(db.message().to_owned()),
+        code if *code == SqlState::LOCK_NOT_AVAILABLE => Failure::Locked(text),
+        code if *code == SqlState::QUERY_CANCELED => Failure::Slow(text),
+        code if means_busy(code.code()) => Failure::Busy(text),
+        // Another process has just recorded the same transaction for another trade. A retry sees its row.
+        code if *code == SqlState::UNIQUE_VIOLATION && db.constraint() == Some("payments_by_transaction") => {
+            Failure::Busy(text)
+        }
+        _ => Failure::Refused(text),
+    }
+}
+
+/// Returns true if the driver could not convert a value into the expected type. Only the error's text shows that.
+fn is_conversion_error(error: &tokio_postgres::Error) -> bool {
+    let text = error.to_string();
+    ["error serializing parameter", "error deserializing column", "invalid column", "expected "]
+        .iter()
+        .any(|start| text.starts_with(start))
+}
+
+/// Returns true if the connection may be at fault: it is dead, or its server has become read-only.
+pub(crate) fn is_connection_error(error: &tokio_postgres::Error) -> bool {
+    matches!(failure(error), Failure::Unavailable(_) | Failure::Busy(_))
+}

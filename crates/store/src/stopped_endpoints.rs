@@ -1,0 +1,88 @@
+use database::Client;
+use serde::Serialize;
+use time::OffsetDateTime;
+
+use crate::StoreError;
+use crate::sql::is_connection_error;
+
+/// Endpoints of webhooks that get no events until an operator resumes them.
+#[derive(Clone)]
+pub struct StoppedEndpoints {
+    client: Client,
+}
+
+/// Endpoint that gets no events.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct StoppedEndpoint {
+    /// Name of the endpoint.
+    pub name: String,
+    /// Time at which the endpoint was stopped.
+    #[serde(with = "time::serde::rfc3339")]
+    pub stopped_at: OffsetDateTime,
+    /// Reason for stopping the endpoint.
+    pub reason: String,
+    /// Part of the program, or person, that stopped the endpoint.
+    pub stopped_by: String,
+}
+
+impl StoppedEndpoints {
+    /// Returns the stopped endpoints of this database.
+    #[must_use]
+    pub fn new(client: Client) -> Self {
+        Self { client }
+    }
+
+    /// Returns all stopped endpoints by ascending name.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database cannot be queried.
+    pub async fn all(&self) -> Result<Vec<StoppedEndpoint>, StoreError> {
+        let rows = self.client.within(is_connection_error, async |client| {
+            let all = "select name, stopped_at, reason, stopped_by from webhook_endpoints order by name";
+            let all = client.prepare_cached(all).await?;
+            client.query(&all, &[]).await
+        });
+        let endpoint = |row: &tokio_postgres::Row| {
+            Ok(StoppedEndpoint {
+                name: row.try_get("name")?,
+                stopped_at: row.try_get("stopped_at")?,
+                reason: row.try_get("reason")?,
+                stopped_by: row.try_get("stopped_by")?,
+            })
+        };
+        let endpoints: Result<_, tokio_postgres::Error> = rows.await?.iter().map(endpoint).collect();
+        Ok(endpoints?)
+    }
+
+    /// Stops an endpoint and announces that by an event. Returns false if the endpoint was already stopped.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the endpoint cannot be stopped.
+    pub async fn stop(&self, name: &str, reason: &str, by: &str) -> Result<bool, StoreError> {
+        let stopped = self.client.within(is_connection_error, async |client| {
+            let stop = "with stopped as (
+                     insert into webhook_endpoints (name, reason, stopped_by) values ($1, $2, $3)
+                     on conflict (name) do nothing
+                     returning name, stopped_at, reason, stopped_by
+                 )
+                 insert into outbox (order_id, due_at, traceparent, event, event_id, data)
+                 select e.* from stopped, overdue_event('endpoint.stopped', stopped.name,
+                     concat_ws(':', 'endpoint', stopped.name, extract(epoch from stopped.stopped_at)), stopped.stopped_at, null, null, null,
+                     fact_at => stopped.stopped_at, reason => stopped.reason, actor => stopped.stopped_by) e";
+            let stop = client.prepare_cached(stop).await?;
+            client.execute(&stop, &[&name, &reason, &by]).await
+        });
+        Ok(stopped.await? > 0)
+    }
+
+    /// Resumes an endpoint. Returns true if it was stopped.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the endpoint cannot be resumed.
+    pub async fn resume(&self, name: &str) -> Result<bool, StoreError> {
+        let resumed = self.client.within(is_connection_error, async |client| {
+            client.execute("delete from webhook_endpoints where name = $1", &[&name]).await
+        });
+        Ok(resumed.await? > 0)
+    }
+}

@@ -1,0 +1,110 @@
+//! Places of Overdue's tables on a server, as numbers that a copy of the database does not share.
+
+use database::Client;
+use tokio_postgres::error::SqlState;
+
+use crate::StoreError;
+use crate::sql::is_connection_error;
+
+/// Schema with tables of Overdue, or another database of the same server.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TablePlace {
+    /// Identifier of the PostgreSQL cluster. A standby has the same, and `pg_upgrade` creates a new one.
+    pub server: String,
+    /// Object identifier (OID) of the database.
+    pub database: i64,
+    /// Object identifier (OID) of the schema, or 0 for another database, whose schemas are not visible from here.
+    pub schema: i64,
+    /// Name for messages, such as `the database shop` or `the schema tenant_2`.
+    pub name: String,
+}
+
+impl TablePlace {
+    /// Returns a text that identifies the place. Processes store it with what belongs to their database, so that a copy
+    /// of the database recognises that it is one.
+    #[must_use]
+    pub fn mark(&self) -> String {
+        format!("{}/{}/{}", self.server, self.database, self.schema)
+    }
+}
+
+/// Returns a description of the database with this mark if it is another one than that of the first place, and may still
+/// exist. If the mark names a database of this server that was deleted, its data has moved here.
+#[must_use]
+pub fn foreign_owner(places: &[TablePlace], mark: &str) -> Option<String> {
+    let (here, others) = places.split_first()?;
+    if mark == here.mark() {
+        return None;
+    }
+    if !mark.starts_with(&format!("{}/", here.server)) {
+        return Some("a database on another server".to_owned());
+    }
+    // Schemas of other databases cannot be read, so the database alone decides.
+    let is_this = |place: &&TablePlace| match place.schema {
+        0 => mark.starts_with(&format!("{}/{}/", place.server, place.database)),
+        _ => mark == place.mark(),
+    };
+    others.iter().find(is_this).map(|place| format!("{} of the same server", place.name))
+}
+
+/// Returns the place of the tables that this client uses, and then other places on the same server that may have tables
+/// of Overdue. Returns nothing if the server does not let this user query them.
+///
+/// # Errors
+/// [`StoreError`] if the database cannot be queried.
+pub async fn table_places(client: &Client) -> Result<Vec<TablePlace>, StoreError> {
+    let rows = client.within(is_connection_error, async |client| {
+        let places = "with here as (
+                 select s.system_identifier::text as server, d.oid::bigint as database, c.relnamespace::bigint as schema
+                 from pg_control_system() s, pg_database d, pg_class c
+                 where d.datname = current_database() and c.oid = to_regclass('overdue_migrations')
+             )
+             select server, database, schema, 'this database' as name, 0 as rank from here
+             union all
+             select here.server, here.database, n.oid::bigint, 'the schema ' || n.nspname, 1
+             from here, pg_class c join pg_namespace n on n.oid = c.relnamespace
+             where c.relname = 'overdue_migrations' and n.oid::bigint <> here.schema
+             union all
+             select here.server, d.oid::bigint, 0, 'the database ' || d.datname, 2
+             from here, pg_database d where d.oid::bigint <> here.database and not d.datistemplate
+             order by rank, name limit 1000";
+        match client.query(places, &[]).await {
+            // Some database services deny these queries.
+            Err(error) if matches!(error.code(), Some(code) if *code == SqlState::INSUFFICIENT_PRIVILEGE || *code == SqlState::FEATURE_NOT_SUPPORTED || *code == SqlState::UNDEFINED_FUNCTION) => Ok(Vec::new()),
+            rows => rows,
+        }
+    });
+    let place = |row: &tokio_postgres::Row| {
+        Ok(TablePlace {
+            server: row.try_get("server")?,
+            database: row.try_get("database")?,
+            schema: row.try_get("schema")?,
+            name: row.try_get("name")?,
+        })
+    };
+    Ok(rows.await?.iter().map(place).collect::<Result<_, tokio_postgres::Error>>()?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_mark_is_foreign_while_its_database_may_exist() {
+        let at = |database, schema, name: &str| TablePlace {
+            server: "7".to_owned(),
+            database,
+            schema,
+            name: name.to_owned(),
+        };
+        let places = [at(1, 10, "this database"), at(1, 11, "the schema b"), at(2, 0, "the database shop")];
+        let owner = |mark| foreign_owner(&places, mark);
+        assert_eq!(owner("7/1/10"), None);
+        assert_eq!(owner("7/1/12"), None, "that schema is gone");
+        assert_eq!(owner("7/3/10"), None, "that database is gone");
+        assert_eq!(owner("7/1/11").unwrap(), "the schema b of the same server");
+        assert_eq!(owner("7/2/10").unwrap(), "the database shop of the same server");
+        assert_eq!(owner("70/1/10").unwrap(), "a database on another server");
+        assert_eq!(foreign_owner(&[], "7/1/10"), None, "the server does not report its places");
+    }
+}

@@ -1,0 +1,163 @@
+//! Table of timers. Commands arm and cancel timers (`command`), pipelines and the sweep load and fire them (`fire`),
+//! and the sweep deletes them some time after they have ended.
+//!
+//! A timer that fires only writes an event, and the service that receives it does the work. Timers have no callback
+//! URL, because everybody who may arm one could then send requests from inside the network. They do not repeat: the
+//! receiver arms the next one.
+
+mod command;
+mod fire;
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use database::{Client, ServerTime};
+use order::{Deadline, TimerFacts, TimerId, TimerState};
+use tokio_postgres::Row;
+
+pub use self::command::TimerCommand;
+pub use self::fire::{FireRequest, FiredTimer};
+use crate::sql::{DatabaseClock, is_connection_error};
+use crate::{ItemReply, PageCursor, PageRequest, Reply, StoreError};
+
+/// Timers of a database.
+#[derive(Clone)]
+pub struct Timers {
+    client: Client,
+    clock: DatabaseClock,
+}
+
+/// Result of a call about timers.
+pub type TimerReply<T> = Result<Reply<T, TimerId>, StoreError>;
+
+/// Timers that are armed past their due time, by ascending due time.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TimerPage {
+    /// Names of the timers.
+    pub ids: Vec<TimerId>,
+    /// Start of the next page. `None` means that this is the last page.
+    pub next: Option<PageCursor>,
+}
+
+impl Timers {
+    /// Returns the timers of this database.
+    #[must_use]
+    pub fn new(client: Client) -> Self {
+        Self { client, clock: DatabaseClock::default() }
+    }
+
+    /// Loads timers.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the timers cannot be loaded.
+    pub async fn load(&self, ids: &[TimerId]) -> TimerReply<TimerFacts> {
+        let (kinds, subjects) = names(ids.iter());
+        let rows = self.client.within(is_connection_error, async |client| {
+            let statement = client.prepare_cached(include_str!("load.sql")).await?;
+            client.query(&statement, &[&kinds, &subjects]).await
+        });
+        let rows = rows.await?;
+        let time = self.clock.time_of_load(&rows)?;
+        let mut items = HashMap::with_capacity(rows.len());
+        for row in &rows {
+            let Some(id) = id(row)? else { continue };
+            let item = match row.try_get::<_, Option<&str>>("state")? {
+                None => ItemReply::Unknown,
+                Some(state) => facts(row, state)?.map_or_else(ItemReply::Refused, ItemReply::Done),
+            };
+            items.insert(id, item);
+        }
+        Ok(Reply { time, items })
+    }
+
+    /// Returns a page of armed timers whose due time and last change are both longer ago than the grace.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the timers cannot be queried.
+    pub async fn overdue(&self, page: &PageRequest) -> Result<TimerPage, StoreError> {
+        let (due, id_after) = match &page.after {
+            Some(after) => (after.deadline.as_str(), after.id.as_str()),
+            None => ("-infinity", ":"),
+        };
+        let (kind, subject) = id_after.split_once(':').unwrap_or_default();
+        let (grace, count_max) = (page.grace.as_secs_f64(), i64::try_from(page.orders_max).unwrap_or(i64::MAX));
+        let rows = self.client.within(is_connection_error, async |client| {
+            let statement = client
+                .prepare_cached(
+                    "select due_at::text as due, kind, subject from timers
+                     where state = 'armed' and due_at < statement_timestamp() - $1 * interval '1 second'
+                       and changed_at < statement_timestamp() - $1 * interval '1 second'
+                       and (due_at, kind, subject) > ($2::text::timestamptz, $3, $4)
+                     order by timers.due_at, kind, subject limit $5",
+                )
+                .await?;
+            client.query(&statement, &[&grace, &due, &kind, &subject, &count_max]).await
+        });
+        let rows = rows.await?;
+        let mut found = TimerPage { ids: Vec::with_capacity(rows.len()), next: None };
+        for row in &rows {
+            found.ids.extend(id(row)?);
+        }
+        if let Some(last) = rows.last().filter(|_| rows.len() == page.orders_max) {
+            let (kind, subject): (&str, &str) = (last.try_get("kind")?, last.try_get("subject")?);
+            found.next = Some(PageCursor { deadline: last.try_get("due")?, id: format!("{kind}:{subject}") });
+        }
+        Ok(found)
+    }
+
+    /// Deletes up to `count_max` timers that fired or were cancelled longer ago than this. Returns their number.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the timers cannot be deleted.
+    pub async fn delete_ended(&self, kept_for: Duration, count_max: usize) -> Result<usize, StoreError> {
+        let (kept_s, count_max) = (kept_for.as_secs_f64(), i64::try_from(count_max).unwrap_or(i64::MAX));
+        let deleted = self.client.within(is_connection_error, async |client| {
+            let statement = client
+                .prepare_cached(
+                    "delete from timers where ctid = any(array(
+                         select ctid from timers
+                         where state <> 'armed' and changed_at < statement_timestamp() - $1 * interval '1 second'
+                         order by changed_at limit $2 for update skip locked))",
+                )
+                .await?;
+            client.execute(&statement, &[&kept_s, &count_max]).await
+        });
+        Ok(usize::try_from(deleted.await?).unwrap_or(usize::MAX))
+    }
+
+    /// Checks that timers can be loaded and fired. Changes nothing. Returns the database's time.
+    ///
+    /// # Errors
+    /// [`StoreError::Misconfigured`] names a fault that concerns every timer, and [`StoreError::Unavailable`] means that
+    /// the database does not answer.
+    pub async fn ready(&self) -> Result<ServerTime, StoreError> {
+        let tried = async {
+            self.load(&[]).await?;
+            self.fire_free(&[], None).await?;
+            self.clock.query(&self.client).await
+        };
+        tried.await.map_err(|error| match error {
+            StoreError::Refused(text) => StoreError::Misconfigured(text),
+            other => other,
+        })
+    }
+}
+
+/// Returns the kinds and the subjects of timers.
+fn names<'a>(ids: impl Iterator<Item = &'a TimerId> + Clone) -> (Vec<&'a str>, Vec<&'a str>) {
+    (ids.clone().map(TimerId::kind).collect(), ids.map(TimerId::subject).collect())
+}
+
+/// Returns the name of a row's timer, or `None` if it is not valid.
+fn id(row: &Row) -> Result<Option<TimerId>, tokio_postgres::Error> {
+    Ok(TimerId::new(row.try_get("kind")?, row.try_get("subject")?).ok())
+}
+
+/// Returns the facts of a row's timer, or the reason why the row cannot be used.
+fn facts(row: &Row, state: &str) -> Result<Result<TimerFacts, String>, tokio_postgres::Error> {
+    let state: TimerState = match state.parse() {
+        Ok(state) => state,
+        Err(error) => return Ok(Err(error.to_string())),
+    };
+    Ok(Ok(TimerFacts { state, due: Deadline::at(row.try_get("due_at")?), revision: row.try_get("revision")? }))
+}

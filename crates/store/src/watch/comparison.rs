@@ -1,0 +1,253 @@
+use std::time::Duration;
+
+use database::Client;
+use order::OrderId;
+use serde::Serialize;
+use time::OffsetDateTime;
+use tokio_postgres::{IsolationLevel, Row, Transaction};
+
+use crate::StoreError;
+use crate::sql::query_rows;
+
+/// Decisions of the watch beside what the shop did.
+#[derive(Debug, Clone, Default, PartialEq, Serialize)]
+pub struct Comparison {
+    /// Number of all orders that the watch has seen.
+    pub seen: i64,
+    /// Orders that Overdue would have closed.
+    pub would_close: OrderGroup,
+    /// Times from their deadline to that close.
+    pub close_delays: Option<Delays>,
+    /// The same for those that neither waited for a gateway nor lacked a message.
+    pub direct_delays: Option<Delays>,
+    /// Orders that the shop has closed, too.
+    pub also_closed: OrderGroup,
+    /// Times from their deadline to the shop's close.
+    pub job_delays: Option<Delays>,
+    /// Orders that Overdue would have closed, and that have been pending for longer than the shop's job takes.
+    pub never_closed: OrderGroup,
+    /// Overdue orders that the shop closed before Overdue had decided.
+    pub closed_first: OrderGroup,
+    /// Orders that ended unpaid in the shop although their gateway has the money.
+    pub closed_although_paid: OrderGroup,
+    /// Orders that Overdue would have closed, and that were paid afterwards.
+    pub paid_afterwards: OrderGroup,
+    /// Orders that are pending in the shop although their gateway has the money.
+    pub missed_payments: OrderGroup,
+    /// Orders that came due without a message.
+    pub without_timeout: OrderGroup,
+    /// Orders that would need an operator.
+    pub would_park: OrderGroup,
+    /// Orders about which a gateway has given no usable answer yet.
+    pub unanswered: OrderGroup,
+    /// Orders without a decision ten minutes after their deadline.
+    pub undecided: OrderGroup,
+    /// Answers of each gateway about orders that are paid in the shop.
+    pub gateways: Vec<KnownTrades>,
+}
+
+/// Evidence that the trade numbers and the merchant account of a gateway are right.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct KnownTrades {
+    /// Name of the gateway.
+    pub gateway: String,
+    /// Number of paid orders about which it has answered, without those whose payment another gateway has.
+    pub paid_orders: i64,
+    /// Number of those whose trade it has.
+    pub known: i64,
+}
+
+/// Orders with the same fate.
+#[derive(Debug, Clone, Default, PartialEq, Serialize)]
+pub struct OrderGroup {
+    /// Number of orders.
+    pub count: i64,
+    /// Orders with the latest deadlines, up to the requested number.
+    pub orders: Vec<WatchedOrder>,
+}
+
+/// Order as the watch has recorded it.
+#[derive(Debug, Clone, Default, PartialEq, Serialize)]
+pub struct WatchedOrder {
+    /// ID of the order.
+    pub id: String,
+    /// Status in the shop, also `deleted` or `unknown`. `None` means that the order could not be read.
+    pub status: Option<String>,
+    /// Payment deadline.
+    #[serde(with = "time::serde::rfc3339::option")]
+    pub payment_deadline: Option<OffsetDateTime>,
+    /// Time at which Overdue would have closed the order, or recorded its payment.
+    #[serde(with = "time::serde::rfc3339::option")]
+    pub decided_at: Option<OffsetDateTime>,
+    /// Time at which the shop ended the order.
+    #[serde(with = "time::serde::rfc3339::option")]
+    pub ended_at: Option<OffsetDateTime>,
+    /// Time of the payment, according to the gateway or else to the shop.
+    #[serde(with = "time::serde::rfc3339::option")]
+    pub paid_at: Option<OffsetDateTime>,
+    /// Gateway that has the payment.
+    pub gateway: Option<String>,
+    /// Number of the trade that was paid.
+    pub trade_no: Option<String>,
+    /// Gateway's own number of the payment.
+    pub transaction_id: Option<String>,
+    /// Amount that was paid, in the smallest unit of the currency.
+    pub amount_minor: Option<i64>,
+    /// Currency of the amount.
+    pub currency: Option<String>,
+    /// Reason why the order cannot be settled.
+    pub problem: Option<String>,
+}
+
+/// Distribution of delays after the deadline, in seconds.
+#[derive(Debug, Clone, Copy, PartialEq, Serialize)]
+pub struct Delays {
+    /// Median.
+    pub p50_s: f64,
+    /// 99th percentile.
+    pub p99_s: f64,
+    /// Longest delay.
+    pub max_s: f64,
+}
+
+impl WatchedOrder {
+    /// Returns the time from the deadline to the payment, or `None` unless the order was paid after its deadline.
+    #[must_use]
+    pub fn paid_late_by(&self) -> Option<Duration> {
+        Duration::try_from(self.paid_at? - self.payment_deadline?).ok()
+    }
+
+    /// Returns the payment that the gateway has reported.
+    #[must_use]
+    pub fn amount(&self) -> Option<order::Money> {
+        Some(order::Money { minor: self.amount_minor?, currency: self.currency.clone()? })
+    }
+}
+
+const GROUPS: &str = include_str!("groups.sql");
+
+/// Columns of `groups.sql` that stand for a group.
+const NAMES: [&str; 11] = [
+    "would_close",
+    "also_closed",
+    "never_closed",
+    "closed_first",
+    "closed_although_paid",
+    "paid_afterwards",
+    "missed_payments",
+    "without_timeout",
+    "would_park",
+    "unanswered",
+    "undecided",
+];
+
+/// Figures besides the sizes of the groups.
+const FIGURES: &str = "count(*) as seen,
+    percentile_disc('{0.5, 0.99, 1}'::float8[]) within group (order by extract(epoch from decided_at - payment_deadline)::float8)
+        filter (where would_close and is_due_in_watch) as close_delays,
+    percentile_disc('{0.5, 0.99, 1}'::float8[]) within group (order by extract(epoch from decided_at - payment_deadline)::float8)
+        filter (where would_close and has_timeout and not has_trades and seen_at <= payment_deadline) as direct_delays,
+    percentile_disc('{0.5, 0.99, 1}'::float8[]) within group (order by extract(epoch from ended_at - payment_deadline)::float8)
+        filter (where also_closed and is_due_in_watch) as job_delays";
+
+/// Statement for [`KnownTrades`].
+const KNOWN_TRADES: &str = "select gateway, count(*), count(*) filter (where is_seen)
+    from (select gateway, true as is_seen from watched where status = 'paid' and transaction_id is not null
+          union all
+          select t.gateway, bool_or(t.is_seen) from watched w join watched_trades t using (order_id)
+          where w.status = 'paid' and w.transaction_id is null group by t.gateway, order_id) answer
+    group by 1 order by 1";
+
+/// Compares the orders that were due or active since this time, in one snapshot. Each group lists at most
+/// `orders_max` of its orders.
+///
+/// # Errors
+/// [`StoreError`] if the database cannot be queried.
+pub async fn compare(
+    client: &Client,
+    since: Option<OffsetDateTime>,
+    orders_max: u32,
+) -> Result<Comparison, StoreError> {
+    // The connection leaves the pool, because the statements together may take longer than the time limit of a call.
+    let mut connection = client.take().await?;
+    let snapshot = connection.build_transaction().isolation_level(IsolationLevel::RepeatableRead).read_only(true);
+    let snapshot = snapshot.start().await?;
+    let counts = NAMES.map(|name| format!("count(*) filter (where {name}) as {name}")).join(", ");
+    let count = format!("{GROUPS} select {FIGURES}, {counts} from grouped");
+    snapshot.batch_execute("set local statement_timeout = '10min'").await?;
+    let trades = snapshot.query(&format!("{GROUPS} {KNOWN_TRADES}"), &[&since]).await?;
+    let row = snapshot.query_one(&count, &[&since]).await?;
+    let group = async |name: &str| -> Result<OrderGroup, StoreError> {
+        let count = row.try_get(name)?;
+        let orders = if count > 0 { orders_of(&snapshot, name, since, orders_max).await? } else { Vec::new() };
+        Ok(OrderGroup { count, orders })
+    };
+    Ok(Comparison {
+        seen: row.try_get("seen")?,
+        would_close: group("would_close").await?,
+        close_delays: delays(&row, "close_delays")?,
+        direct_delays: delays(&row, "direct_delays")?,
+        also_closed: group("also_closed").await?,
+        job_delays: delays(&row, "job_delays")?,
+        never_closed: group("never_closed").await?,
+        closed_first: group("closed_first").await?,
+        closed_although_paid: group("closed_although_paid").await?,
+        paid_afterwards: group("paid_afterwards").await?,
+        missed_payments: group("missed_payments").await?,
+        without_timeout: group("without_timeout").await?,
+        would_park: group("would_park").await?,
+        unanswered: group("unanswered").await?,
+        undecided: group("undecided").await?,
+        gateways: trades.iter().map(known_trades).collect::<Result<_, _>>()?,
+    })
+}
+
+async fn orders_of(
+    snapshot: &Transaction<'_>,
+    group: &str,
+    since: Option<OffsetDateTime>,
+    orders_max: u32,
+) -> Result<Vec<WatchedOrder>, StoreError> {
+    let list = format!(
+        "{GROUPS} select *, coalesce(paid_at, case status when 'paid' then ended_at end) as paid from grouped
+         where {group} order by payment_deadline desc nulls last, order_id limit $2"
+    );
+    let order = |row: &Row| {
+        Ok(WatchedOrder {
+            id: row.try_get("order_id")?,
+            status: row.try_get("status")?,
+            payment_deadline: row.try_get("payment_deadline")?,
+            decided_at: row.try_get("decided_at")?,
+            ended_at: row.try_get("ended_at")?,
+            paid_at: row.try_get("paid")?,
+            gateway: row.try_get("gateway")?,
+            trade_no: row.try_get("trade_no")?,
+            transaction_id: row.try_get("transaction_id")?,
+            amount_minor: row.try_get("amount_minor")?,
+            currency: row.try_get("currency")?,
+            problem: row.try_get("problem")?,
+        })
+    };
+    snapshot.query(&list, &[&since, &i64::from(orders_max)]).await?.iter().map(order).collect()
+}
+
+fn known_trades(row: &Row) -> Result<KnownTrades, StoreError> {
+    Ok(KnownTrades { gateway: row.try_get(0)?, paid_orders: row.try_get(1)?, known: row.try_get(2)? })
+}
+
+fn delays(row: &Row, column: &str) -> Result<Option<Delays>, StoreError> {
+    Ok(match row.try_get::<_, Option<Vec<f64>>>(column)?.as_deref() {
+        Some(&[p50_s, p99_s, max_s]) => Some(Delays { p50_s, p99_s, max_s }),
+        _ => None,
+    })
+}
+
+/// Returns those of these orders that the watch has seen, each with true if it has had a timeout.
+///
+/// # Errors
+/// [`StoreError`] if the database cannot be queried.
+pub async fn watched_among(client: &Client, ids: &[&OrderId]) -> Result<Vec<(String, bool)>, StoreError> {
+    let ids: Vec<&str> = ids.iter().map(|id| id.as_str()).collect();
+    let find = "select order_id, has_timeout from watched_orders where order_id = any($1)";
+    query_rows(client, find, &[&ids]).await?.iter().map(|row| Ok((row.try_get(0)?, row.try_get(1)?))).collect()
+}

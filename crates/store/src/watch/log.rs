@@ -1,0 +1,202 @@
+use std::collections::HashMap;
+
+use database::Client;
+use order::{Deadline, OrderId, OrderStatus};
+use time::OffsetDateTime;
+use tokio_postgres::Row;
+
+use crate::sql::query_rows;
+use crate::{Obstacle, ObstacleKind, Payment, StoreError, TradeNote};
+
+/// Record of the watch. Times are those of the place of the orders, whose clock decides about deadlines.
+#[derive(Clone)]
+pub struct WatchLog {
+    pub(super) client: Client,
+}
+
+/// Order as it was just read.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct OrderReading {
+    /// ID of the order.
+    pub id: OrderId,
+    /// Status and deadline. `None` means that the shop has no such order.
+    pub state: Option<(OrderStatus, Deadline)>,
+    /// True if a trade of the order may still bring in money.
+    pub has_trades: bool,
+}
+
+/// Facts that the watch has recorded about an order.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct WatchedState {
+    /// Status that Overdue would have given the order.
+    pub decision: Option<OrderStatus>,
+    /// True if the gateways are to be queried although the order has ended, or would have.
+    pub needs_query: bool,
+    /// Time at which the watch first saw the order.
+    pub seen_at: OffsetDateTime,
+    /// Trades about which a gateway has answered.
+    pub trades: Vec<WatchedTrade>,
+}
+
+/// Answers of a gateway about a trade.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct WatchedTrade {
+    /// Name of the gateway.
+    pub gateway: String,
+    /// Number of the trade.
+    pub trade_no: String,
+    /// True if the gateway has reported the trade.
+    pub is_seen: bool,
+    /// Time since which the gateway has reported that it has no such trade.
+    pub not_found_at: Option<OffsetDateTime>,
+}
+
+/// Beginning of a statement that locks the rows of the orders `$1` by ascending ID, which prevents deadlocks.
+const LOCKED: &str = "with locked as materialized (
+    select order_id from watched_orders where order_id = any($1) order by order_id for no key update)";
+
+impl WatchLog {
+    /// Returns the record of this database.
+    #[must_use]
+    pub fn new(client: Client) -> Self {
+        Self { client }
+    }
+
+    /// Records orders as they were read, and returns what is known about them. `orders` has each ID once.
+    ///
+    /// # Errors
+    /// [`StoreError`] if they cannot be recorded.
+    pub async fn record_readings(
+        &self,
+        orders: &[OrderReading],
+        now: OffsetDateTime,
+        is_by_message: bool,
+    ) -> Result<HashMap<OrderId, WatchedState>, StoreError> {
+        let ids: Vec<&str> = orders.iter().map(|order| order.id.as_str()).collect();
+        let statuses: Vec<&str> =
+            orders.iter().map(|order| order.state.map_or("unknown", |(status, _)| status.as_str())).collect();
+        let deadlines: Vec<_> = orders.iter().map(|order| Some(order.state?.1.instant())).collect();
+        let has_trades: Vec<bool> = orders.iter().map(|order| order.has_trades).collect();
+        let record = include_str!("record_readings.sql");
+        let rows =
+            query_rows(&self.client, record, &[&ids, &statuses, &deadlines, &has_trades, &now, &is_by_message]).await?;
+        let mut states: HashMap<OrderId, WatchedState> = HashMap::with_capacity(orders.len());
+        for row in rows {
+            let Ok(id) = OrderId::new(row.try_get("order_id")?) else { continue };
+            let status = |decision| if decision == "pay" { OrderStatus::Paid } else { OrderStatus::Closed };
+            let state = states.entry(id).or_insert(WatchedState {
+                decision: row.try_get::<_, Option<&str>>("decision")?.map(status),
+                needs_query: row.try_get("needs_query")?,
+                seen_at: row.try_get("seen_at")?,
+                trades: Vec::new(),
+            });
+            if let Some(gateway) = row.try_get("gateway")? {
+                let (trade_no, is_seen) = (row.try_get("trade_no")?, row.try_get("is_seen")?);
+                let not_found_at = row.try_get("not_found_at")?;
+                state.trades.push(WatchedTrade { gateway, trade_no, is_seen, not_found_at });
+            }
+        }
+        Ok(states)
+    }
+
+    /// Records that Overdue would close these orders. Returns those that had no decision yet.
+    ///
+    /// # Errors
+    /// [`StoreError`] if that cannot be recorded.
+    pub async fn record_closes(&self, ids: &[OrderId], now: OffsetDateTime) -> Result<Vec<OrderId>, StoreError> {
+        let record = format!(
+            "{LOCKED}
+             update watched_orders w set decision = 'close', decided_at = $2, problem_kind = null, problem = null
+             from locked where w.order_id = locked.order_id and w.decision is null
+             returning w.order_id"
+        );
+        let ids: Vec<&str> = ids.iter().map(OrderId::as_str).collect();
+        order_ids(&query_rows(&self.client, &record, &[&ids, &now]).await?)
+    }
+
+    /// Records a payment that a gateway has reported. Returns true if it would pay its order. `is_recordable` is true
+    /// if Overdue could record a payment that the shop has missed.
+    ///
+    /// # Errors
+    /// [`StoreError`] if it cannot be recorded.
+    pub async fn record_payment(
+        &self,
+        payment: &Payment,
+        now: OffsetDateTime,
+        is_recordable: bool,
+    ) -> Result<bool, StoreError> {
+        let record = include_str!("record_payment.sql");
+        let Payment { id, gateway, trade_no, receipt, .. } = payment;
+        let (id, amount) = (id.as_str(), &receipt.amount);
+        let (transaction, paid_at) = (&receipt.transaction_id, &receipt.paid_at);
+        let arguments: [&(dyn tokio_postgres::types::ToSql + Sync); 9] =
+            [&id, gateway, trade_no, transaction, paid_at, &amount.minor, &amount.currency, &now, &is_recordable];
+        let rows = query_rows(&self.client, record, &arguments).await?;
+        Ok(rows.first().map(|row| row.try_get(0)).transpose()?.unwrap_or(false))
+    }
+
+    /// Records answers about trades that are not paid. `notes` has each trade once.
+    ///
+    /// # Errors
+    /// [`StoreError`] if they cannot be recorded.
+    pub async fn record_notes(&self, notes: &[TradeNote], now: OffsetDateTime) -> Result<(), StoreError> {
+        if notes.is_empty() {
+            return Ok(());
+        }
+        let texts = |of: fn(&TradeNote) -> &str| notes.iter().map(of).collect::<Vec<&str>>();
+        let (ids, gateways) = (texts(|note| note.id.as_str()), texts(|note| &note.gateway));
+        let (trade_nos, findings) = (texts(|note| &note.trade_no), texts(|note| note.finding.as_str()));
+        let seen: Vec<bool> = notes.iter().map(|note| note.exists).collect();
+        let record = include_str!("record_notes.sql");
+        query_rows(&self.client, record, &[&ids, &gateways, &trade_nos, &findings, &seen, &now]).await.map(drop)
+    }
+
+    /// Records why orders cannot be settled. The next decision about an order removes that.
+    ///
+    /// # Errors
+    /// [`StoreError`] if they cannot be recorded.
+    pub async fn record_obstacles(&self, obstacles: &[Obstacle]) -> Result<(), StoreError> {
+        if obstacles.is_empty() {
+            return Ok(());
+        }
+        let record = "insert into watched_orders (order_id, problem_kind, problem, problem_at, next_read_at)
+            select distinct on (id collate \"C\") id, kind, left(problem, 1000), clock_timestamp(), clock_timestamp()
+            from unnest($1::text[], $2::text[], $3::text[]) as obstacle (id, kind, problem)
+            order by id collate \"C\"
+            on conflict (order_id) do update
+            set problem_kind = excluded.problem_kind, problem = excluded.problem, problem_at = excluded.problem_at";
+        let kind = |obstacle: &Obstacle| match obstacle.kind {
+            ObstacleKind::Order => "order",
+            ObstacleKind::Gateway => "gateway",
+        };
+        let ids: Vec<&str> = obstacles.iter().map(|obstacle| obstacle.id.as_str()).collect();
+        let kinds: Vec<&str> = obstacles.iter().map(kind).collect();
+        // The text may come from a gateway, and PostgreSQL accepts no zero character.
+        let problems: Vec<String> = obstacles.iter().map(|obstacle| obstacle.detail.replace('\0', "")).collect();
+        query_rows(&self.client, record, &[&ids, &kinds, &problems]).await.map(drop)
+    }
+
+    /// Returns the default gateway for those of these orders whose ID it accepts as a trade number.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the database cannot be queried.
+    pub async fn default_gateways(&self, ids: &[&OrderId]) -> Result<HashMap<String, String>, StoreError> {
+        if ids.is_empty() {
+            return Ok(HashMap::new());
+        }
+        let ids: Vec<&str> = ids.iter().map(|id| id.as_str()).collect();
+        let find = "select id, g.name from unnest($1::text[]) as id
+                    join gateways g on g.is_default and id ~ coalesce(g.trade_nos, '')";
+        let rows = query_rows(&self.client, find, &[&ids]).await?;
+        rows.iter().map(|row| Ok((row.try_get(0)?, row.try_get(1)?))).collect()
+    }
+}
+
+/// Returns the valid IDs in the column `order_id`.
+pub(super) fn order_ids(rows: &[Row]) -> Result<Vec<OrderId>, StoreError> {
+    let mut ids = Vec::with_capacity(rows.len());
+    for row in rows {
+        ids.extend(OrderId::new(row.try_get("order_id")?).ok());
+    }
+    Ok(ids)
+}

@@ -1,0 +1,186 @@
+use std::collections::{HashMap, HashSet};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use async_trait::async_trait;
+use order::{OrderId, OrderStatus, Prepay};
+use store::{
+    Actor, CloseRequest, ClosedOrder, EarlyTimeout, ItemReply, LoadedOrder, Obstacle, ObstacleKind, OrderReading,
+    OrderStore, OverduePage, PageRequest, Payment, PaymentOutcome, PostgresStore, RecordedTrade, Reply, ServerTime,
+    StoreError, StoreResult, TradeNote, UnmatchedPayment, WatchLog, WatchedState,
+};
+use time::OffsetDateTime;
+use trace::TraceParent;
+
+use crate::reader::{OrderReader, UNKNOWN_START};
+
+/// Order store of a deployment that watches. It reads the real orders, and writes each change into the record of the
+/// watch instead. An order that it has "closed" or "paid" then looks so to the worker, which therefore decides once.
+pub struct WatchingStore {
+    reader: OrderReader,
+    log: WatchLog,
+    /// True if messages bring the orders, and not the sweep or a request.
+    is_for_messages: bool,
+    /// Time of the place of the orders, as of the last reading.
+    clock: Mutex<ServerTime>,
+}
+
+impl WatchingStore {
+    /// Returns the store for orders that the sweep or a request brings.
+    #[must_use]
+    pub fn new(reader: OrderReader) -> Self {
+        let (log, clock) = (WatchLog::new(reader.client().clone()), ServerTime::from(OffsetDateTime::now_utc()));
+        Self { reader, log, is_for_messages: false, clock: Mutex::new(clock) }
+    }
+
+    /// Returns the store for orders that messages bring, which shows that they have a timeout.
+    #[must_use]
+    pub fn for_messages(reader: OrderReader) -> Self {
+        Self { is_for_messages: true, ..Self::new(reader) }
+    }
+
+    fn clock(&self) -> MutexGuard<'_, ServerTime> {
+        self.clock.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn time(&self) -> ServerTime {
+        *self.clock()
+    }
+}
+
+#[async_trait]
+impl OrderStore for WatchingStore {
+    async fn load(&self, ids: &[OrderId], gateway: Option<&str>) -> StoreResult<LoadedOrder> {
+        let mut reply = self.reader.read(ids, gateway).await?;
+        *self.clock() = reply.time;
+        let (mut readings, mut obstacles) = (HashMap::with_capacity(ids.len()), Vec::new());
+        for (id, item) in &reply.items {
+            let id = self.reader.stored_id(id);
+            let (state, has_trades) = match item {
+                ItemReply::Done(LoadedOrder { facts, .. }) => {
+                    (Some((facts.status, facts.deadline)), facts.payable().next().is_some())
+                }
+                ItemReply::Unknown => (None, false),
+                // A worker would retry a locked order for long, and the shop's job would end it before it is parked.
+                ItemReply::Locked(detail) | ItemReply::Refused(detail) => {
+                    obstacles.push(Obstacle { id, kind: ObstacleKind::Order, detail: detail.clone() });
+                    continue;
+                }
+                ItemReply::Changed | ItemReply::Later(_) => continue,
+            };
+            readings.insert(id.clone(), OrderReading { id, state, has_trades });
+        }
+        self.log.record_obstacles(&obstacles).await?;
+        let readings: Vec<OrderReading> = readings.into_values().collect();
+        let states = self.log.record_readings(&readings, reply.time.now(), self.is_for_messages).await?;
+        for (id, item) in &mut reply.items {
+            if let (ItemReply::Done(order), Some(state)) = (item, states.get(&self.reader.stored_id(id))) {
+                apply(state, order);
+            }
+        }
+        Ok(reply)
+    }
+
+    async fn settle(&self, requests: &[CloseRequest], _: &Actor, _: Option<&TraceParent>) -> StoreResult<ClosedOrder> {
+        let (time, now) = (self.time(), self.time().now());
+        let ids: Vec<OrderId> = requests.iter().map(|request| self.reader.stored_id(&request.id)).collect();
+        let closed: HashSet<OrderId> = self.log.record_closes(&ids, now).await?.into_iter().collect();
+        let item = |(request, id): (&CloseRequest, &OrderId)| {
+            let lateness = Duration::try_from(now - request.deadline.instant()).unwrap_or_default();
+            let reply = match closed.contains(id) {
+                true => ItemReply::Done(ClosedOrder { lateness, without_stock: None }),
+                false => ItemReply::Changed,
+            };
+            (request.id.clone(), reply)
+        };
+        Ok(Reply { time, items: requests.iter().zip(&ids).map(item).collect() })
+    }
+
+    async fn pay(&self, payments: &[Payment], _: &Actor, _: Option<&TraceParent>) -> StoreResult<PaymentOutcome> {
+        let (time, mut items) = (self.time(), HashMap::with_capacity(payments.len()));
+        for payment in payments {
+            let stored = Payment { id: self.reader.stored_id(&payment.id), ..payment.clone() };
+            let outcome = match self.log.record_payment(&stored, time.now(), self.reader.records_payments()).await? {
+                true => PaymentOutcome::Paid,
+                false => PaymentOutcome::AlreadyRecorded,
+            };
+            items.insert(payment.id.clone(), ItemReply::Done(outcome));
+        }
+        Ok(Reply { time, items })
+    }
+
+    async fn record_trade_notes(&self, notes: &[TradeNote]) -> Result<(), StoreError> {
+        let stored = |note: &TradeNote| TradeNote { id: self.reader.stored_id(&note.id), ..note.clone() };
+        self.log.record_notes(&notes.iter().map(stored).collect::<Vec<_>>(), self.time().now()).await
+    }
+
+    async fn record_unmatched_payments(&self, payments: &[UnmatchedPayment]) -> Result<(), StoreError> {
+        let obstacle = |payment: &UnmatchedPayment| {
+            Some(Obstacle { id: payment.id.clone()?, kind: ObstacleKind::Order, detail: payment.problem.clone() })
+        };
+        self.record_obstacles(&payments.iter().filter_map(obstacle).collect::<Vec<_>>()).await
+    }
+
+    async fn record_obstacles(&self, obstacles: &[Obstacle]) -> Result<(), StoreError> {
+        let stored = |obstacle: &Obstacle| Obstacle { id: self.reader.stored_id(&obstacle.id), ..obstacle.clone() };
+        self.log.record_obstacles(&obstacles.iter().map(stored).collect::<Vec<_>>()).await
+    }
+
+    async fn is_paid_after_close(&self, id: &OrderId) -> Result<bool, StoreError> {
+        self.reader.is_paid_after_close(id).await
+    }
+
+    async fn ready(&self) -> Result<ServerTime, StoreError> {
+        let time = self.reader.ready().await?;
+        match self.log.record_readings(&[], time.now(), false).await {
+            Err(StoreError::Refused(text)) => Err(StoreError::Misconfigured(text)),
+            recorded => recorded.map(|_| time),
+        }
+    }
+
+    async fn backdated(&self, ids: &[OrderId]) -> Result<HashSet<OrderId>, StoreError> {
+        Ok(self.log.due_before_watch(ids).await?.into_iter().collect())
+    }
+
+    async fn return_to_outbox(&self, timeouts: &[EarlyTimeout]) -> Result<Option<ServerTime>, StoreError> {
+        PostgresStore::new(self.reader.client().clone()).return_to_outbox(timeouts).await
+    }
+
+    async fn ended_with_open_payments(&self, orders_max: usize) -> Result<Vec<OrderId>, StoreError> {
+        self.log.claim_queries(orders_max).await
+    }
+
+    async fn overdue(&self, page: &PageRequest) -> Result<Option<OverduePage>, StoreError> {
+        self.log.undecided(page).await.map(Some)
+    }
+}
+
+/// Changes an order as Overdue would have changed it by now.
+fn apply(state: &WatchedState, order: &mut LoadedOrder) {
+    // The order store holds all orders during a watch, for the sake of processes that close them.
+    order.hold = None;
+    let facts = &mut order.facts;
+    if facts.status == OrderStatus::Pending {
+        facts.status = state.decision.unwrap_or(OrderStatus::Pending);
+    }
+    if facts.status != OrderStatus::Pending && !state.needs_query {
+        facts.payments.clear();
+    }
+    for payment in &mut facts.payments {
+        if payment.created_at == UNKNOWN_START {
+            payment.created_at = state.seen_at;
+        }
+        let mut trades = state.trades.iter();
+        let Some(trade) =
+            trades.find(|trade| (&trade.gateway, &trade.trade_no) == (&payment.gateway, &payment.trade_no))
+        else {
+            continue;
+        };
+        payment.not_found_at = trade.not_found_at;
+        if trade.is_seen {
+            payment.prepay = Prepay::Created;
+            let (gateway, trade_no) = (trade.gateway.clone(), trade.trade_no.clone());
+            order.trades.push(RecordedTrade { gateway, trade_no, is_seen: true });
+        }
+    }
+}

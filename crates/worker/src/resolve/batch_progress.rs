@@ -1,0 +1,59 @@
+use std::collections::BTreeMap;
+use std::hash::Hash;
+
+use order::{Attempts, ParkReason};
+use store::{ItemReply, ServerTime};
+use time::OffsetDateTime;
+
+use crate::outcome::{BatchOutcome, Outcome};
+
+/// `BatchProgress` collects the outcomes of a batch of orders or timers, which is handled in rounds.
+pub(crate) struct BatchProgress<'a, I> {
+    due: &'a BTreeMap<I, Attempts>,
+    pub(crate) settled: BatchOutcome<I>,
+    /// Orders or timers of the next round.
+    pub(crate) open: Vec<I>,
+}
+
+impl<'a, I: Clone + Ord + Hash> BatchProgress<'a, I> {
+    pub(crate) fn new(due: &'a BTreeMap<I, Attempts>) -> Self {
+        // The clock of this machine stands in until the order store has returned its time.
+        let settled = BatchOutcome::new(due.len(), ServerTime::from(OffsetDateTime::now_utc()));
+        Self { due, settled, open: due.keys().cloned().collect() }
+    }
+
+    pub(crate) fn attempts(&self, id: &I) -> &'a Attempts {
+        static NONE: Attempts = Attempts { made: 0, history: Vec::new() };
+        self.due.get(id).unwrap_or(&NONE)
+    }
+
+    pub(crate) fn end(&mut self, id: I, outcome: Outcome) {
+        self.settled.outcomes.insert(id, outcome);
+    }
+
+    /// Records the reply to a change of an order or timer. `outcome_of` turns a success into an outcome. `None` means
+    /// that the order or timer has changed, so the next round loads it again.
+    pub(crate) fn take_reply<R>(
+        &mut self,
+        id: I,
+        reply: ItemReply<R>,
+        now: OffsetDateTime,
+        outcome_of: impl FnOnce(R) -> Option<Outcome>,
+    ) {
+        match Outcome::of(reply, self.attempts(&id), now, outcome_of) {
+            Some(outcome) => self.end(id, outcome),
+            None => self.open.push(id),
+        }
+    }
+
+    /// Returns for each reason the parked orders or timers with their details.
+    pub(crate) fn parked(&self) -> BTreeMap<ParkReason, Vec<(&I, &str)>> {
+        let mut parked: BTreeMap<ParkReason, Vec<(&I, &str)>> = BTreeMap::new();
+        for (id, outcome) in &self.settled.outcomes {
+            if let Outcome::Parked { reason, detail } = outcome {
+                parked.entry(*reason).or_default().push((id, detail));
+            }
+        }
+        parked
+    }
+}

@@ -1,0 +1,145 @@
+//! The way of a batch of due timers: load, decide, fire.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use futures_util::FutureExt;
+use order::{Attempts, ParkReason, RetryReason, TimeoutId, TimerDecision, TimerFacts, TimerId, decide_timer};
+use store::{FireRequest, FiredTimer, ItemReply, Reply, ServerTime};
+use time::OffsetDateTime;
+use trace::TraceParent;
+use tracing::Span;
+
+use super::batch_progress::BatchProgress;
+use super::handler::{Context, Handler};
+use super::shared_timers::SharedTimers;
+use super::unknown_orders::UnknownOrders;
+use crate::call::retry_until::{Interrupted, RetryUntil};
+use crate::outcome::{BatchOutcome, Outcome};
+
+/// Maximum time to fire a timer at the request of a client.
+const REQUEST_TIME_MAX: Duration = Duration::from_secs(30);
+
+/// Number of rounds in which a timer may change between load and fire. After that it is left alone for a while.
+const ROUNDS_MAX: u32 = 4;
+
+#[async_trait]
+impl Handler for SharedTimers {
+    async fn handle(
+        &self,
+        due: &BTreeMap<TimeoutId, Attempts>,
+        context: &Context,
+    ) -> Result<BatchOutcome<TimeoutId>, Interrupted> {
+        // The queues of timers carry no other IDs.
+        let timers = due.iter().filter_map(|(id, attempts)| Some((id.timer()?.clone(), attempts.clone())));
+        Ok(BatchOutcome::of(self.fire(&timers.collect(), &context.retry_until, context.trace.as_ref()).await?))
+    }
+
+    async fn wait_until_ready(&self, retry_until: &RetryUntil) -> Result<Option<ServerTime>, Interrupted> {
+        self.writes.wait_until_ready(self, retry_until, "timers cannot be fired").await
+    }
+
+    fn pause_needed(&self) -> Option<Duration> {
+        self.writes.pause_needed()
+    }
+}
+
+impl SharedTimers {
+    /// Fires this timer if it is due. Returns when that is done, or after `wait` while the work goes on. The caller
+    /// must look up the result: a timer that was not fired here is fired by its message.
+    pub async fn fire_now(&self, id: &TimerId, wait: Duration) {
+        let Ok(permit) = Arc::clone(&self.requests).try_acquire_owned() else { return };
+        let due = BTreeMap::from([(id.clone(), Attempts::default())]);
+        let (retry_until, trace) = (self.retry_until.within(REQUEST_TIME_MAX), trace::onward(&Span::current(), &[]));
+        let timers = self.clone();
+        let firing = tokio::spawn(async move {
+            let _ = timers.fire(&due, &retry_until, trace.as_ref()).await;
+            drop(permit);
+        });
+        let _ = tokio::time::timeout(wait, firing).await;
+    }
+
+    /// Fires the timers that are due, until the outcome of each is decided.
+    pub(crate) async fn fire(
+        &self,
+        due: &BTreeMap<TimerId, Attempts>,
+        retry_until: &RetryUntil,
+        trace: Option<&TraceParent>,
+    ) -> Result<BatchOutcome<TimerId>, Interrupted> {
+        let mut batch = BatchProgress::new(due);
+        for _ in 0..ROUNDS_MAX {
+            if batch.open.is_empty() {
+                break;
+            }
+            let open = std::mem::take(&mut batch.open);
+            let loads = self.isolator(&self.loads, retry_until, "timers cannot be looked up");
+            let loaded = loads.call(&open, batch.settled.time, |part| self.timers.load(part).boxed()).await?;
+            batch.settled.time = loaded.time;
+            let now = loaded.time.now();
+            let requests = self.decide(loaded, now, &mut batch);
+            let writes = self.isolator(&self.writes, retry_until, "timers cannot be fired");
+            let fired =
+                writes.call(&requests, batch.settled.time, |part| self.timers.fire(part, trace).boxed()).await?;
+            for (id, reply) in fired.items {
+                if let ItemReply::Done(FiredTimer { lateness }) = &reply {
+                    self.metrics.record_firing(id.kind(), *lateness);
+                }
+                batch.take_reply(id, reply, now, |_| Some(Outcome::Fired));
+            }
+        }
+        let now = batch.settled.time.now();
+        for id in std::mem::take(&mut batch.open) {
+            let why = "it changes every time between being loaded and being fired".to_owned();
+            let outcome = Outcome::reload_when_unlocked(batch.attempts(&id), why, now);
+            batch.end(id, outcome);
+        }
+        for (reason, timers) in batch.parked() {
+            let (example, detail) = timers[0];
+            tracing::error!(timers = timers.len(), %example, %reason, detail, "timers are parked; an operator must review them");
+        }
+        self.metrics.count_timers(batch.settled.outcomes.values());
+        Ok(batch.settled)
+    }
+
+    /// Returns the timers to fire, sorted by name. The outcomes of the others are decided.
+    fn decide(
+        &self,
+        loaded: Reply<TimerFacts, TimerId>,
+        now: OffsetDateTime,
+        batch: &mut BatchProgress<'_, TimerId>,
+    ) -> Vec<FireRequest> {
+        let mut requests = Vec::new();
+        for (id, reply) in loaded.items {
+            let facts = match reply {
+                ItemReply::Done(facts) => Some(facts),
+                ItemReply::Unknown => None,
+                reply => {
+                    batch.take_reply(id, reply, now, |_| None);
+                    continue;
+                }
+            };
+            match (decide_timer(facts.as_ref(), now), facts) {
+                (TimerDecision::Fire, Some(_)) if !self.is_expected(&id) => {
+                    let detail = format!("timers of the kind {} are not expected here", id.kind());
+                    batch.end(id, Outcome::Parked { reason: ParkReason::UnexpectedTimer, detail });
+                }
+                (TimerDecision::Fire, Some(TimerFacts { due, revision, .. })) => {
+                    requests.push(FireRequest { id, due, revision });
+                }
+                (TimerDecision::Wait(due), _) => batch.end(id, Outcome::Waiting(due)),
+                (TimerDecision::Unknown, _) => {
+                    // A message that was published directly can be faster than the commit of its timer.
+                    let parking = (ParkReason::UnknownTimer, "the database has no such timer");
+                    let attempts = batch.attempts(&id);
+                    let outcome = UnknownOrders::default().outcome(attempts, now, &RetryReason::UnknownTimer, parking);
+                    batch.end(id, outcome);
+                }
+                _ => batch.end(id, Outcome::Unchanged),
+            }
+        }
+        requests.sort_unstable_by(|a, b| a.id.cmp(&b.id));
+        requests
+    }
+}

@@ -1,0 +1,40 @@
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use order::{Attempts, TimeoutId};
+use store::{Actor, ServerTime};
+use trace::TraceParent;
+
+use crate::call::retry_until::{Interrupted, RetryUntil};
+use crate::outcome::BatchOutcome;
+
+/// `Handler` settles the orders, or fires the timers, of one kind of timeout.
+#[async_trait]
+pub(crate) trait Handler: Send + Sync {
+    /// Handles a batch, given with its attempts so far, until the outcome of each order or timer is decided.
+    async fn handle(
+        &self,
+        due: &BTreeMap<TimeoutId, Attempts>,
+        context: &Context,
+    ) -> Result<BatchOutcome<TimeoutId>, Interrupted>;
+
+    /// Waits until the servers answer that handling needs, because consuming messages makes no sense before. Returns
+    /// the order store's time unless the order store is too busy to report it.
+    async fn wait_until_ready(&self, retry_until: &RetryUntil) -> Result<Option<ServerTime>, Interrupted>;
+
+    /// Returns the pause before the next batch while no gateway can be queried, or while every order fails. `None`
+    /// means that no pause is needed.
+    fn pause_needed(&self) -> Option<Duration>;
+}
+
+/// `Context` is what the orders or timers of a batch have in common.
+#[derive(Debug, Clone)]
+pub(crate) struct Context {
+    /// Author of changes in the order log.
+    pub(crate) by: Actor,
+    pub(crate) trace: Option<TraceParent>,
+    pub(crate) retry_until: RetryUntil,
+    /// Maximum time during which gateways are queried. Orders without an answer by then are held, and return later.
+    pub(crate) gateway_time_max: Duration,
+}

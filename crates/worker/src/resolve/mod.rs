@@ -1,0 +1,14 @@
+//! Settles orders and fires timers. The `resolver` loads a batch of orders, has the `plan` decide about each, queries
+//! gateways where payments are open, and writes the results to the order store. `fire_timers` does the same for timers,
+//! and `passive_close` for a single order that a request reads.
+
+pub(crate) mod batch_progress;
+pub(crate) mod fire_timers;
+pub(crate) mod handler;
+pub(crate) mod order_source;
+pub(crate) mod passive_close;
+pub(crate) mod plan;
+pub(crate) mod resolver;
+pub(crate) mod shared_store;
+pub(crate) mod shared_timers;
+pub(crate) mod unknown_orders;

@@ -1,0 +1,27 @@
+/// `OrderSource` is the part of the program that brings orders to a resolver.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum OrderSource {
+    /// Due queue of payment deadlines. An order whose gateway must be queried is handed over to the next queue.
+    PaymentQueue,
+    /// Due queue of orders whose gateways must be queried. It has pipelines of its own, because a slow gateway would
+    /// hold up the orders that need no query: the messages that wait for it would use up the prefetch. Relays do not
+    /// send new orders here, because a payment may begin until the deadline.
+    GatewayQueue,
+    /// Sweep. Orders whose gateways must be queried are handed over to the next source.
+    Sweep,
+    /// Sweep, for orders whose gateways must be queried.
+    SweepGateway,
+    /// Request of a client or an operator for one order.
+    Request,
+}
+
+impl OrderSource {
+    pub(crate) fn queries_gateways(self) -> bool {
+        matches!(self, Self::GatewayQueue | Self::SweepGateway | Self::Request)
+    }
+
+    /// Returns true if orders come with messages. Only then can a message schedule the next query of a trade.
+    pub(crate) fn is_queue(self) -> bool {
+        matches!(self, Self::PaymentQueue | Self::GatewayQueue)
+    }
+}

@@ -1,0 +1,133 @@
+//! The close of an overdue order because a client or an operator requests it, before its message arrives.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use moka::sync::Cache;
+use order::{Attempts, OrderId};
+use store::Actor;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+use tokio_util::sync::CancellationToken;
+use tracing::Span;
+
+use super::handler::Context;
+use super::order_source::OrderSource;
+use super::resolver::Resolver;
+use super::shared_store::SharedStore;
+use super::unknown_orders::UnknownOrders;
+use crate::call::retry_until::RetryUntil;
+use crate::gateway::gateway_queries::GATEWAY_TIME_MAX;
+use crate::gateway::gateways::Gateways;
+use crate::metrics::WorkerMetrics;
+use crate::outcome::Outcome;
+
+/// `PassiveClose` settles single orders in the same way as messages do. Nothing depends on its success, because the
+/// message of the order, or the sweep, does the same later.
+#[derive(Clone)]
+pub struct PassiveClose {
+    resolver: Arc<Resolver>,
+    by: Actor,
+    retry_until: RetryUntil,
+    metrics: WorkerMetrics,
+    permits: Arc<Semaphore>,
+    /// Orders that are being settled. Dropping the sender notifies the receivers of the end.
+    in_progress: Arc<Mutex<HashMap<OrderId, watch::Receiver<()>>>>,
+    /// Orders that could not be settled a moment ago. They are skipped, so that repeated requests do not query the
+    /// gateway each time.
+    failed: Cache<OrderId, ()>,
+}
+
+/// Maximum number of orders that are settled at the same time. Others are left to their messages.
+const IN_PROGRESS_MAX: usize = 16;
+
+/// Maximum time to settle an order.
+const TIME_MAX: Duration = Duration::from_secs(30);
+
+/// Time during which an order is skipped that could not be settled.
+const FAILED_FOR: Duration = Duration::from_secs(5);
+
+const FAILED_MAX: u64 = 10_000;
+
+impl PassiveClose {
+    /// Returns a passive close that uses this order store and these gateways until `shutdown`.
+    #[must_use]
+    pub fn new(store: &SharedStore, gateways: &Gateways, shutdown: CancellationToken) -> Self {
+        let metrics = gateways.metrics();
+        Self {
+            resolver: Arc::new(Resolver::new(store, gateways, OrderSource::Request, UnknownOrders::default())),
+            by: Actor::on_timeout("passive"),
+            retry_until: RetryUntil::until_shutdown(shutdown, metrics.waits.clone()),
+            metrics,
+            permits: Arc::new(Semaphore::new(IN_PROGRESS_MAX)),
+            in_progress: Arc::default(),
+            failed: Cache::builder().max_capacity(FAILED_MAX).time_to_live(FAILED_FOR).build(),
+        }
+    }
+
+    /// Settles the order if its deadline has passed. Returns when that is done, or after `wait` while the work goes on.
+    /// Simultaneous requests for an order share the work. `by` is the author in the order log if a person requests the
+    /// close. The caller must load the order to see the result.
+    pub async fn settle_if_due(&self, id: &OrderId, by: Option<Actor>, wait: Duration) {
+        if let Some(mut ended) = self.start(id, by) {
+            // A timeout and a dropped sender are both expected.
+            let _ = tokio::time::timeout(wait, ended.changed()).await;
+        }
+    }
+
+    /// Starts to settle the order unless that is in progress. The receiver is notified of the end. `None` means that
+    /// the order is left to its message.
+    fn start(&self, id: &OrderId, by: Option<Actor>) -> Option<watch::Receiver<()>> {
+        let mut in_progress = self.in_progress();
+        if let Some(ended) = in_progress.get(id) {
+            return Some(ended.clone());
+        }
+        // The request of a person is always tried.
+        if by.is_none() && self.failed.contains_key(id) {
+            return None;
+        }
+        let permit = Arc::clone(&self.permits).try_acquire_owned().ok()?;
+        let (end, ended) = watch::channel(());
+        in_progress.insert(id.clone(), ended.clone());
+        drop(in_progress);
+        let context = Context {
+            by: by.unwrap_or_else(|| self.by.clone()),
+            trace: trace::onward(&Span::current(), &[]),
+            retry_until: self.retry_until.within(TIME_MAX),
+            gateway_time_max: GATEWAY_TIME_MAX,
+        };
+        let guard = InProgress { passive: self.clone(), id: id.clone(), end, permit };
+        tokio::spawn(self.clone().settle(id.clone(), context, guard));
+        Some(ended)
+    }
+
+    async fn settle(self, id: OrderId, context: Context, guard: InProgress) {
+        let due = BTreeMap::from([(id.clone(), Attempts::default())]);
+        let settled = self.resolver.settle(&due, &context).await.ok();
+        match settled.and_then(|mut settled| settled.outcomes.remove(&id)) {
+            Some(Outcome::Closed | Outcome::Paid) => drop(self.metrics.passively_settled.inc()),
+            Some(Outcome::Unchanged | Outcome::Waiting(_)) => {}
+            _ => self.failed.insert(id.clone(), ()),
+        }
+        drop(guard);
+    }
+
+    fn in_progress(&self) -> MutexGuard<'_, HashMap<OrderId, watch::Receiver<()>>> {
+        self.in_progress.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Guard that removes an order from those in progress when it is dropped, even after a panic.
+#[expect(dead_code, reason = "end and permit act when they are dropped")]
+struct InProgress {
+    passive: PassiveClose,
+    id: OrderId,
+    end: watch::Sender<()>,
+    permit: OwnedSemaphorePermit,
+}
+
+impl Drop for InProgress {
+    fn drop(&mut self) {
+        self.passive.in_progress().remove(&self.id);
+    }
+}

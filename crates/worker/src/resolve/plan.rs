@@ -1,0 +1,253 @@
+//! Decisions about loaded orders. Nothing here makes calls: the same orders, answers and time give the same plan.
+
+mod trade_rules;
+
+use std::time::Duration;
+
+use order::{
+    Attempts, Deadline, Decision, GatewayReport, OrderId, OrderStatus, ParkReason, PaymentFacts, Retry, RetryReason,
+    Verdict, decide,
+};
+use retry::Policy;
+use store::{CloseRequest, Hold, ItemReply, LoadedOrder, Payment, TradeNote, UnmatchedPayment};
+use time::OffsetDateTime;
+
+pub(crate) use self::trade_rules::AfterClose;
+use self::trade_rules::TradeRules;
+use super::order_source::OrderSource;
+use super::unknown_orders::UnknownOrders;
+use crate::gateway::gateway_settings::GatewaySettings;
+use crate::gateway::trade_answer::{TradeAnswer, TradeAnswers, TradeQuery, payment_of};
+use crate::outcome::{Outcome, Recheck, RetryTime};
+
+/// `DueOrder` is an order of a batch, as the order store returned it.
+pub(crate) struct DueOrder<'a> {
+    pub(crate) id: &'a OrderId,
+    pub(crate) reply: &'a ItemReply<LoadedOrder>,
+    /// Attempts before this batch.
+    pub(crate) attempts: &'a Attempts,
+}
+
+/// `Plan` lists the next steps for the orders of a batch.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct Plan {
+    pub(crate) close: Vec<CloseRequest>,
+    pub(crate) after_close: Vec<AfterClose>,
+    /// Payments to record.
+    pub(crate) pay: Vec<Payment>,
+    /// Answers of gateways to record.
+    pub(crate) notes: Vec<TradeNote>,
+    /// Money to record that cannot be credited.
+    pub(crate) unmatched: Vec<UnmatchedPayment>,
+    /// Trades to query, by order.
+    pub(crate) queries: Vec<(OrderId, Vec<TradeQuery>)>,
+    /// Orders that need nothing more in this batch.
+    pub(crate) ended: Vec<(OrderId, Outcome)>,
+    /// Orders whose gateways are to be queried later.
+    pub(crate) rechecks: Vec<Recheck>,
+    /// Orders to load again, because the order store returned nothing about them.
+    pub(crate) reload: Vec<OrderId>,
+}
+
+/// `PlanRules` decide the next steps for orders.
+#[derive(Debug, Clone)]
+pub(crate) struct PlanRules {
+    pub(crate) source: OrderSource,
+    unknown: UnknownOrders,
+    attempts_max: u32,
+    back_off: Policy,
+    unavailable_delay: Duration,
+    /// Time after its deadline during which an order may wait for a customer without spending attempts.
+    later_max: Duration,
+    trades: TradeRules,
+}
+
+impl PlanRules {
+    pub(crate) fn new(source: OrderSource, gateways: &GatewaySettings, unknown: UnknownOrders) -> Self {
+        let (look_again_after, payable_for) = (gateways.look_again_after, gateways.rules.payable_for);
+        Self {
+            source,
+            unknown,
+            attempts_max: gateways.attempts_max,
+            back_off: gateways.back_off,
+            unavailable_delay: gateways.unavailable_delay,
+            later_max: gateways.later_max,
+            trades: TradeRules { source, look_again_after, payable_for },
+        }
+    }
+
+    /// Plans the next steps for these orders, given the answers of gateways and the order store's time.
+    pub(crate) fn plan(&self, orders: &[DueOrder<'_>], answers: &TradeAnswers, now: OffsetDateTime) -> Plan {
+        let mut plan = Plan::default();
+        for order in orders {
+            match order.reply {
+                ItemReply::Done(loaded) => self.plan_order(order, Some(loaded), answers, now, &mut plan),
+                ItemReply::Unknown => self.plan_order(order, None, answers, now, &mut plan),
+                ItemReply::Refused(detail) => {
+                    plan.end(order.id, parked(ParkReason::UnreadableOrder, detail.clone()));
+                }
+                ItemReply::Locked(why) => {
+                    plan.end(order.id, Outcome::reload_when_unlocked(order.attempts, why.clone(), now))
+                }
+                ItemReply::Later(wait) => {
+                    let when = RetryTime::at(now + *wait);
+                    plan.end(order.id, Outcome::ReloadLater { attempts: order.attempts.clone(), when });
+                }
+                ItemReply::Changed => plan.reload.push(order.id.clone()),
+            }
+        }
+        plan
+    }
+
+    /// Plans the next steps for one order. `None` means that the order store does not have it.
+    fn plan_order(
+        &self,
+        order: &DueOrder<'_>,
+        loaded: Option<&LoadedOrder>,
+        answers: &TradeAnswers,
+        now: OffsetDateTime,
+        plan: &mut Plan,
+    ) {
+        let id = order.id;
+        let is_held = |hold| hold == Hold::Switch || !self.source.is_queue();
+        if loaded.and_then(|loaded| loaded.hold).is_some_and(is_held) {
+            plan.end(id, Outcome::Unchanged);
+            return;
+        }
+        let facts = loaded.map(|loaded| &loaded.facts);
+        let all_answers = answers.of_order(id);
+        let answers: Vec<&TradeAnswer> = all_answers.iter().filter(|answer| answer.applies_to(facts)).collect();
+        let heard: Vec<GatewayReport<'_>> = answers.iter().map(|answer| answer.to_heard()).collect();
+        // If the shop has returned the money of an order that has ended, nobody needs to decide anything.
+        let needs_person = |payment: &UnmatchedPayment| {
+            !payment.money.is_returned() || facts.is_some_and(|facts| facts.status == OrderStatus::Pending)
+        };
+        plan.unmatched.extend(answers.iter().filter_map(|answer| answer.unmatched_payment()).filter(needs_person));
+        let notes = answers.iter().filter_map(|answer| answer.note());
+        match (decide(facts, &heard, now), loaded) {
+            (Decision::Unknown, _) | (_, None) => plan.end(id, self.unknown_order(order, &heard, now)),
+            (Decision::Close(deadline), Some(loaded)) => self.close(id, deadline, loaded, &answers, now, plan),
+            (Decision::Pay(paid, receipt), _) => {
+                plan.pay.push(payment_of(id, &paid.gateway, &paid.trade_no, receipt.clone()));
+            }
+            (Decision::Ask(payments), Some(loaded)) if self.source.queries_gateways() => {
+                let queries = payments.into_iter().map(|payment| trade_query(id, loaded, payment, now));
+                plan.queries.push((id.clone(), queries.collect()));
+            }
+            (Decision::Ask(_), Some(loaded)) => plan.end(id, Outcome::HandedOver(loaded.facts.deadline)),
+            (Decision::Retry(retry), Some(loaded)) => {
+                plan.notes.extend(notes);
+                self.retry(order, loaded.facts.deadline, retry, now, plan);
+            }
+            (Decision::Hold(why), Some(LoadedOrder { facts, .. })) => {
+                plan.notes.extend(notes);
+                let (when, attempts) = (RetryTime::at(now + self.unavailable_delay), order.attempts.clone());
+                plan.rechecks.push(Recheck { id: id.clone(), deadline: facts.deadline, attempts, when });
+                plan.end(id, Outcome::Held(why.to_owned()));
+            }
+            (Decision::Nothing(_), Some(loaded)) => {
+                let (notes, recheck) = self.trades.after_end(&answers, &loaded.facts, now);
+                plan.notes.extend(notes);
+                plan.rechecks.extend(recheck);
+                plan.end(id, Outcome::Unchanged);
+            }
+            (Decision::Wait(_), Some(loaded)) if self.looks_at_trades(loaded, all_answers) => {
+                let look = |payment| TradeQuery { closes: false, ..trade_query(id, loaded, payment, now) };
+                plan.queries.push((id.clone(), loaded.facts.payable().map(look).collect()));
+            }
+            // An order without a deadline needs no message. One is sent when the order gets a deadline.
+            (Decision::Wait(deadline), Some(loaded)) => {
+                plan.notes.extend(all_answers.iter().filter_map(|answer| answer.note_after_extension(&loaded.facts)));
+                plan.end(id, if deadline.is_never() { Outcome::Unchanged } else { Outcome::Waiting(deadline) });
+            }
+            (Decision::Park { reason, detail }, _) => {
+                plan.notes.extend(notes);
+                plan.end(id, parked(reason, detail));
+            }
+        }
+    }
+
+    /// Returns true if the gateways are to be queried about an order that has time left. The sweep finds only those that
+    /// were extended: a gateway may have closed a trade before, and the customer needs to know.
+    fn looks_at_trades(&self, loaded: &LoadedOrder, answers: &[TradeAnswer]) -> bool {
+        self.source == OrderSource::SweepGateway && answers.is_empty() && loaded.facts.payable().next().is_some()
+    }
+
+    fn close(
+        &self,
+        id: &OrderId,
+        deadline: Deadline,
+        loaded: &LoadedOrder,
+        answers: &[&TradeAnswer],
+        now: OffsetDateTime,
+        plan: &mut Plan,
+    ) {
+        let (after_close, recheck) = self.trades.after_close(id, deadline, answers, now);
+        plan.after_close.extend(after_close);
+        let payments = answers.iter().map(|answer| answer.query.payment.clone()).collect();
+        let revision = loaded.revision.clone();
+        plan.close.push(CloseRequest { id: id.clone(), deadline, revision, payments, recheck });
+    }
+
+    /// Plans the next attempt at an order whose payment is not clear, or parks the order after the last one.
+    fn retry(&self, order: &DueOrder<'_>, deadline: Deadline, retry: Retry, now: OffsetDateTime, plan: &mut Plan) {
+        let Retry { at, counts, why } = retry;
+        // Waiting for a customer costs no attempts, up to a limit.
+        let waited = now - deadline.instant();
+        let counts = counts || waited > self.later_max;
+        let attempts = if counts { order.attempts.clone().plus(now, &why) } else { order.attempts.clone() };
+        if attempts.made >= self.attempts_max {
+            let detail = format!("{} attempts to clarify its payment had no result; the last: {why}", attempts.made);
+            plan.end(order.id, parked(ParkReason::PaymentUnknown, detail));
+            return;
+        }
+        let when = match at {
+            // The longer a customer takes to pay, the less often the trade is queried.
+            Some(at) if !counts && matches!(why, RetryReason::UserPaying | RetryReason::Authorized) => {
+                let pause = Duration::try_from(waited / 10).unwrap_or_default().min(self.back_off.max);
+                RetryTime::at(at.max(now + pause))
+            }
+            Some(at) if !counts => RetryTime::at(at),
+            // The order waits for the given time and for its back-off, whichever ends later.
+            at => RetryTime { not_before: at.unwrap_or(now), back_off: self.back_off.nominal(attempts.made) },
+        };
+        plan.rechecks.push(Recheck { id: order.id.clone(), deadline, attempts, when });
+        plan.end(order.id, Outcome::Retried(why));
+    }
+
+    fn unknown_order(&self, order: &DueOrder<'_>, heard: &[GatewayReport<'_>], now: OffsetDateTime) -> Outcome {
+        let transaction_id = heard.iter().find_map(|heard| match heard.verdict {
+            Verdict::Paid(receipt) => Some(&receipt.transaction_id),
+            _ => None,
+        });
+        if let Some(transaction_id) = transaction_id {
+            let detail = format!("order {} does not exist, but was paid as {transaction_id}", order.id);
+            return parked(ParkReason::UnknownOrder, detail);
+        }
+        let parking = (ParkReason::UnknownOrder, "there is no such order");
+        self.unknown.outcome(order.attempts, now, &RetryReason::UnknownOrder, parking)
+    }
+}
+
+impl Plan {
+    fn end(&mut self, id: &OrderId, outcome: Outcome) {
+        self.ended.push((id.clone(), outcome));
+    }
+}
+
+fn trade_query(id: &OrderId, loaded: &LoadedOrder, payment: &PaymentFacts, now: OffsetDateTime) -> TradeQuery {
+    let seen = loaded.trades.iter().filter(|trade| trade.is_seen && trade.gateway == payment.gateway);
+    let (own, others): (Vec<_>, Vec<_>) = seen.partition(|trade| trade.trade_no == payment.trade_no);
+    TradeQuery {
+        is_seen: !own.is_empty(),
+        is_other_seen: !others.is_empty(),
+        ..TradeQuery::new(id.clone(), loaded.facts.deadline, payment.clone(), now)
+    }
+}
+
+fn parked(reason: ParkReason, detail: String) -> Outcome {
+    Outcome::Parked { reason, detail }
+}
+
+#[cfg(test)]
+mod tests;

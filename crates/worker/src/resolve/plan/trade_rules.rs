@@ -1,0 +1,109 @@
+use std::time::Duration;
+
+use order::{Attempts, Deadline, OrderFacts, OrderId, Prepay, Verdict};
+use store::{TradeFinding, TradeNote};
+use time::OffsetDateTime;
+
+use crate::gateway::trade_answer::{TradeAnswer, TradeQuery};
+use crate::outcome::{Recheck, RetryTime};
+use crate::resolve::order_source::OrderSource;
+
+/// `TradeRules` decide what is recorded about the trades of an order that has ended, and when they are queried again.
+#[derive(Debug, Clone)]
+pub(crate) struct TradeRules {
+    pub(crate) source: OrderSource,
+    pub(crate) look_again_after: Duration,
+    /// Time after its creation during which a trade may still appear at the gateway, unless the shop has set a limit.
+    pub(crate) payable_for: Duration,
+}
+
+/// `AfterClose` is what follows for the trades of an order if its close succeeds.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct AfterClose {
+    pub(crate) id: OrderId,
+    pub(crate) notes: Vec<TradeNote>,
+    pub(crate) recheck: Option<Recheck>,
+}
+
+impl TradeRules {
+    /// Plans what follows the close of an order. A trade that its gateway did not find may have been under way, so it
+    /// is queried once more. Either a message schedules that, or the order store does so with the close, after the
+    /// returned time.
+    pub(crate) fn after_close(
+        &self,
+        id: &OrderId,
+        deadline: Deadline,
+        answers: &[&TradeAnswer],
+        now: OffsetDateTime,
+    ) -> (Option<AfterClose>, Option<Duration>) {
+        if answers.is_empty() {
+            return (None, None);
+        }
+        let is_absent = |answer: &TradeAnswer| matches!(answer.verdict, Verdict::Absent { .. });
+        // The sweep queries the trade only if the message was lost.
+        let next_query = Some(self.look_again_after + self.look_again_after / 3);
+        let note = |answer: &&TradeAnswer| match is_absent(answer) {
+            true => TradeNote { next_query, ..answer.note_finding(TradeFinding::Missed) },
+            false => answer.note_finding(TradeFinding::Gone),
+        };
+        let notes = answers.iter().map(note).collect();
+        let has_absent = answers.iter().any(|answer| is_absent(answer));
+        let by_message =
+            (has_absent && self.source.is_queue()).then(|| recheck(id, deadline, now + self.look_again_after));
+        let by_store = (has_absent && !self.source.is_queue()).then_some(self.look_again_after);
+        (Some(AfterClose { id: id.clone(), notes, recheck: by_message }), by_store)
+    }
+
+    /// Plans what follows for the trades of an order that had ended before. A trade that can no longer be paid needs
+    /// nothing more. A trade that is not found is queried once more after a message, and then by the sweep, until it
+    /// can no longer appear.
+    pub(crate) fn after_end(
+        &self,
+        answers: &[&TradeAnswer],
+        facts: &OrderFacts,
+        now: OffsetDateTime,
+    ) -> (Vec<TradeNote>, Option<Recheck>) {
+        let mut notes = Vec::new();
+        let mut recheck_at: Option<OffsetDateTime> = None;
+        for answer in answers {
+            let TradeQuery { payment: queried, queried_at, .. } = &answer.query;
+            let payable_until = match &answer.verdict {
+                Verdict::Absent { payable_until } => *payable_until,
+                Verdict::Person { money: None, .. } => {
+                    queried.payable_until.unwrap_or(queried.created_at + self.payable_for)
+                }
+                Verdict::Person { .. } => {
+                    notes.push(answer.note_finding(TradeFinding::Misplaced));
+                    continue;
+                }
+                _ => {
+                    notes.push(answer.note_finding(TradeFinding::Gone));
+                    continue;
+                }
+            };
+            let recorded = facts.payments.iter().find(|payment| payment.is_of_trade(queried));
+            let first_missed_at = recorded.and_then(|payment| payment.not_found_at).unwrap_or(now);
+            let next_look_at = first_missed_at + self.look_again_after;
+            // The time of the query counts, because the trade may have appeared between query and answer.
+            let has_looked_again = next_look_at <= *queried_at;
+            if has_looked_again && payable_until <= *queried_at {
+                // `Absent` is not recorded for a trade that counts as created, so such a trade is recorded as gone: the
+                // gateway denies it, or nobody has scanned its code.
+                let is_created = matches!(answer.verdict, Verdict::Person { .. }) || queried.prepay == Prepay::Created;
+                notes.push(answer.note_finding(if is_created { TradeFinding::Gone } else { TradeFinding::Absent }));
+                continue;
+            }
+            notes.push(answer.note_finding(TradeFinding::NotFound));
+            if !has_looked_again {
+                recheck_at = recheck_at.max(Some(next_look_at));
+            }
+        }
+        let recheck =
+            recheck_at.zip(answers.first()).map(|(at, answer)| recheck(&answer.query.id, answer.query.deadline, at));
+        (notes, recheck)
+    }
+}
+
+fn recheck(id: &OrderId, deadline: Deadline, at: OffsetDateTime) -> Recheck {
+    Recheck { id: id.clone(), deadline, attempts: Attempts::default(), when: RetryTime::at(at) }
+}

@@ -1,0 +1,344 @@
+//! The way of a batch from order IDs to outcomes, in rounds: load, plan, query gateways, write. If most orders of the
+//! last batch needed no decision, this one is first closed without being loaded.
+
+mod order_progress;
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use async_trait::async_trait;
+use order::{Attempts, OrderId, ParkReason, TimeoutId};
+use store::{ClosedOrder, ItemReply, PaymentOutcome, Reply, ServerTime, StoreError, TradeNote, UnmatchedPayment};
+
+use self::order_progress::OrderProgress;
+use super::batch_progress::BatchProgress;
+use super::handler::{Context, Handler};
+use super::order_source::OrderSource;
+use super::plan::{Plan, PlanRules};
+use super::shared_store::SharedStore;
+use super::unknown_orders::UnknownOrders;
+use crate::call::failure_history::{CallStart, FailureHistory, Fault};
+use crate::call::isolate_failures::{FailureIsolator, STORE_FAULT_DELAY, UNKNOWN_FAULT_DELAY, is_about_orders};
+use crate::call::retry_until::{Interrupted, RetryUntil};
+use crate::gateway::gateways::Gateways;
+use crate::metrics::WorkerMetrics;
+use crate::outcome::{BatchOutcome, Outcome, RetryTime};
+
+/// `Resolver` settles orders with the order store and their payment gateways.
+#[derive(Clone)]
+pub(crate) struct Resolver {
+    store: SharedStore,
+    gateways: Gateways,
+    rules: PlanRules,
+    metrics: WorkerMetrics,
+    warnings: trace::Throttle,
+    /// Until then, batches are closed without being loaded, because most orders need no decision.
+    skips_load_until: Arc<Mutex<Option<Instant>>>,
+}
+
+/// Time after which a batch is loaded again. Only a load tells the order store's exact time, by which pipelines wait for
+/// deadlines.
+const SKIP_LOAD_MAX: Duration = Duration::from_secs(10);
+
+/// Number of rounds in which an order may change between load and close. After that, something must be wrong with the
+/// order.
+const ROUNDS_MAX: u32 = 4;
+
+#[async_trait]
+impl Handler for Resolver {
+    async fn handle(
+        &self,
+        due: &BTreeMap<TimeoutId, Attempts>,
+        context: &Context,
+    ) -> Result<BatchOutcome<TimeoutId>, Interrupted> {
+        // The queues of orders carry no other IDs.
+        let orders = due.iter().filter_map(|(id, attempts)| Some((id.order()?.clone(), attempts.clone())));
+        Ok(BatchOutcome::of(self.settle(&orders.collect(), context).await?))
+    }
+
+    async fn wait_until_ready(&self, retry_until: &RetryUntil) -> Result<Option<ServerTime>, Interrupted> {
+        self.store.writes.wait_until_ready(&self.store, retry_until, "orders cannot be settled").await
+    }
+
+    fn pause_needed(&self) -> Option<Duration> {
+        let gateways = self.rules.source.queries_gateways().then(|| self.gateways.unavailable_for()).flatten();
+        gateways.max(self.store.writes.pause_needed())
+    }
+}
+
+impl Resolver {
+    pub(crate) fn new(store: &SharedStore, gateways: &Gateways, source: OrderSource, unknown: UnknownOrders) -> Self {
+        Self {
+            store: store.clone(),
+            rules: PlanRules::new(source, &gateways.settings, unknown),
+            metrics: gateways.metrics(),
+            warnings: trace::Throttle::default(),
+            gateways: gateways.clone(),
+            skips_load_until: Arc::default(),
+        }
+    }
+
+    /// Settles these orders, given with their attempts so far, until the outcome of each is decided.
+    pub(crate) async fn settle(
+        &self,
+        due: &BTreeMap<OrderId, Attempts>,
+        context: &Context,
+    ) -> Result<BatchOutcome, Interrupted> {
+        let retry_until = &context.retry_until;
+        let start = self.store.writes.start_call();
+        let mut progress = OrderProgress::new(due, &self.gateways, context.gateway_time_max, start);
+        if self.skips_load_until().is_some_and(|until| Instant::now() < until) {
+            self.close_due(&mut progress, context).await?;
+        }
+        while self.start_round(&mut progress, retry_until).await? {
+            let ids = std::mem::take(&mut progress.batch.open);
+            let loads = self.isolator(&self.store.loads, retry_until, "orders cannot be loaded");
+            let last_time = progress.batch.settled.time;
+            let loaded = loads.call(&ids, last_time, |part| self.store.store.load(part, None)).await?;
+            (progress.batch.settled.time, progress.batch.settled.is_time_exact) = (loaded.time, true);
+            let mut plan = self.rules.plan(&progress.due_orders(&loaded), &progress.answers, loaded.time.now());
+            for (id, queries) in plan.queries.drain(..) {
+                progress.queries.start(id, queries, loaded.time);
+            }
+            let unrecorded = self.record_unmatched(&plan.unmatched, retry_until).await?;
+            self.write(&plan, &mut progress, context).await?;
+            let mut notes = progress.finish_plan(plan);
+            // A trade stays open until its money is recorded.
+            notes.retain(|note| unrecorded.iter().all(|(id, _)| *id != note.id));
+            for (id, reply) in unrecorded {
+                progress.batch.take_reply(id, reply, loaded.time.now(), |()| None);
+            }
+            self.record_notes(&notes, retry_until).await?;
+        }
+        self.record_obstacles(&progress.batch.settled, retry_until).await?;
+        self.learn(&progress.batch);
+        self.log_outcomes(&progress.batch);
+        self.metrics.count(progress.batch.settled.outcomes.values());
+        Ok(progress.batch.settled)
+    }
+
+    /// Closes the orders that need no decision: they are due and nobody has begun to pay them. The others stay open. For
+    /// these, the call was in vain, which costs them about as much as the others save.
+    async fn close_due(&self, progress: &mut OrderProgress<'_>, context: &Context) -> Result<(), Interrupted> {
+        let (by, trace, time) = (&context.by, context.trace.as_ref(), progress.batch.settled.time);
+        let ids = std::mem::take(&mut progress.batch.open);
+        let closes = self.isolator(&self.store.writes, &context.retry_until, "orders cannot be closed");
+        let closed = closes.call(&ids, time, |part| self.store.store.close_due(part, by, trace)).await?;
+        if closed.items.values().any(|item| matches!(item, ItemReply::Done(_))) {
+            (progress.batch.settled.time, progress.batch.settled.is_time_exact) = (closed.time, false);
+            self.take_closes(closed, progress);
+        } else {
+            // Without a closed order, the time is unknown.
+            progress.batch.open = ids;
+        }
+        Ok(())
+    }
+
+    /// Decides whether the next batch is first closed without being loaded.
+    fn learn(&self, batch: &BatchProgress<'_, OrderId>) {
+        let outcomes = &batch.settled.outcomes;
+        let closed = outcomes.values().filter(|outcome| **outcome == Outcome::Closed).count();
+        let needs_load = self.rules.source != OrderSource::PaymentQueue || !self.store.store.can_close_due();
+        let mut skips_load_until = self.skips_load_until();
+        if needs_load || closed == 0 || closed * 4 < outcomes.len() * 3 {
+            *skips_load_until = None;
+        } else if batch.settled.is_time_exact {
+            *skips_load_until = Some(Instant::now() + SKIP_LOAD_MAX);
+        }
+    }
+
+    fn skips_load_until(&self) -> MutexGuard<'_, Option<Instant>> {
+        self.skips_load_until.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Makes sure that there are orders to load: orders that changed during the last round, or orders whose gateways
+    /// have answered. Returns false if every order has an outcome.
+    async fn start_round(
+        &self,
+        progress: &mut OrderProgress<'_>,
+        retry_until: &RetryUntil,
+    ) -> Result<bool, Interrupted> {
+        loop {
+            if progress.batch.open.is_empty() {
+                let answers = progress.queries.next_answers(retry_until.shutdown()).await?;
+                if answers.is_empty() {
+                    return Ok(false);
+                }
+                progress.take_answers(answers);
+                continue;
+            }
+            progress.round += 1;
+            let mut outcomes = progress.batch.settled.outcomes.values();
+            let has_successes = outcomes.any(|outcome| matches!(outcome, Outcome::Closed | Outcome::Paid));
+            // If the first orders were settled in the last round, the others get one more: their obstacle may have
+            // gone, too.
+            if progress.round > ROUNDS_MAX && has_successes == progress.after_successes {
+                self.give_up(progress);
+                continue;
+            }
+            (progress.start, progress.after_successes) = (self.store.writes.start_call(), has_successes);
+            if progress.round > 2 {
+                // One change between load and close is a race. Several mean that a trigger or a policy keeps the order
+                // as it is.
+                let count = format!("{} orders", progress.batch.open.len());
+                let problem = "orders were not closed although they are due";
+                retry_until.pause(&mut progress.delays, problem, &count).await?;
+            }
+            return Ok(true);
+        }
+    }
+
+    /// Ends the orders that stay pending although the order store accepts their close.
+    fn give_up(&self, progress: &mut OrderProgress<'_>) {
+        let now = progress.batch.settled.time.now();
+        let open = std::mem::take(&mut progress.batch.open);
+        let failed: Vec<(&OrderId, CallStart)> = open.iter().map(|id| (id, progress.start)).collect();
+        let faults = self.store.writes.judge(&failed, progress.after_successes);
+        let detail = format!("{ROUNDS_MAX} attempts to close it changed nothing");
+        if faults.contains(&Fault::Store) {
+            self.store.writes.hold_back(&format!("all orders stay unchanged: {detail}"));
+        }
+        for (id, fault) in open.into_iter().zip(faults) {
+            let outcome = match fault {
+                Fault::Store | Fault::Unknown => {
+                    let delay = if fault == Fault::Store { STORE_FAULT_DELAY } else { UNKNOWN_FAULT_DELAY };
+                    let attempts = progress.batch.attempts(&id).clone();
+                    Outcome::ReloadLater { attempts, when: RetryTime::at(now + delay) }
+                }
+                Fault::Order | Fault::ProbablyOrder => {
+                    self.store.writes.forget_failures(&id);
+                    Outcome::Parked { reason: ParkReason::NotClosed, detail: detail.clone() }
+                }
+            };
+            progress.batch.end(id, outcome);
+        }
+    }
+
+    /// Records money that cannot be credited. Returns the orders for which that fails.
+    async fn record_unmatched(
+        &self,
+        unmatched: &[UnmatchedPayment],
+        retry_until: &RetryUntil,
+    ) -> Result<Vec<(OrderId, ItemReply<()>)>, Interrupted> {
+        const PROBLEM: &str = "unassigned payments cannot be recorded";
+        let mut unrecorded = Vec::new();
+        for payment in unmatched {
+            let UnmatchedPayment { id, gateway, trade_no, problem, .. } = payment;
+            let recorded = retry_until.retry(PROBLEM, is_about_orders, || self.store.record_unmatched(payment)).await?;
+            if !matches!(recorded, Ok(false)) {
+                tracing::error!(
+                    gateway,
+                    trade = trade_no,
+                    problem,
+                    "a payment cannot be assigned to its order; an operator must decide"
+                );
+            }
+            if let (Err(error), Some(id)) = (recorded, id) {
+                let detail = format!("{problem}; and that cannot be recorded: {error}");
+                let is_temporary = matches!(error, StoreError::Busy(_) | StoreError::Slow(_));
+                let reply = if is_temporary { ItemReply::Locked(detail) } else { ItemReply::Refused(detail) };
+                unrecorded.push((id.clone(), reply));
+            }
+        }
+        Ok(unrecorded)
+    }
+
+    /// Closes the orders and records the payments of a plan.
+    async fn write(&self, plan: &Plan, progress: &mut OrderProgress<'_>, context: &Context) -> Result<(), Interrupted> {
+        let (by, trace, retry_until) = (&context.by, context.trace.as_ref(), &context.retry_until);
+        let (store, time) = (&self.store.store, progress.batch.settled.time);
+        let closes = self.isolator(&self.store.writes, retry_until, "orders cannot be closed");
+        let closed = closes.call(&plan.close, time, |part| store.settle(part, by, trace)).await?;
+        let payments = self.isolator(&self.store.writes, retry_until, "payments cannot be recorded");
+        let paid = payments.call(&plan.pay, time, |part| store.pay(part, by, trace)).await?;
+        self.take_closes(Reply { time, ..closed }, progress);
+        let now = time.now();
+        for (id, reply) in paid.items {
+            self.metrics.revived.inc_by((reply == ItemReply::Done(PaymentOutcome::Revived)).into());
+            progress.take_payment_reply(id, reply, &plan.pay, now);
+        }
+        Ok(())
+    }
+
+    fn take_closes(&self, closed: Reply<ClosedOrder>, progress: &mut OrderProgress<'_>) {
+        let now = closed.time.now();
+        for (id, reply) in closed.items {
+            if let ItemReply::Done(closed) = &reply {
+                self.count_close(&id, closed);
+            }
+            progress.batch.take_reply(id, reply, now, |_| Some(Outcome::Closed));
+        }
+    }
+
+    fn isolator<'a>(
+        &'a self,
+        history: &'a FailureHistory,
+        retry_until: &'a RetryUntil,
+        problem: &'static str,
+    ) -> FailureIsolator<'a, OrderId> {
+        FailureIsolator { server: &self.store, warnings: &self.store.warnings, history, retry_until, problem }
+    }
+
+    fn count_close(&self, id: &OrderId, closed: &ClosedOrder) {
+        self.metrics.record_close(closed.lateness);
+        if let Some(skus) = &closed.without_stock
+            && self.warnings.lets_through("without stock").is_some()
+        {
+            tracing::warn!(order = %id, skus, "an order was closed, but some of its stock was not returned: the SKU does not exist, or the quantity is null");
+        }
+    }
+
+    async fn record_notes(&self, notes: &[TradeNote], retry_until: &RetryUntil) -> Result<(), Interrupted> {
+        const PROBLEM: &str = "the answers of gateways cannot be recorded";
+        let record = || self.store.store.record_trade_notes(notes);
+        if let Err(error) = retry_until.retry(PROBLEM, is_about_orders, record).await? {
+            // Without the notes, the gateways are queried again. Nothing else is lost.
+            tracing::error!(%error, "{PROBLEM}");
+        }
+        Ok(())
+    }
+
+    async fn record_obstacles(&self, settled: &BatchOutcome, retry_until: &RetryUntil) -> Result<(), Interrupted> {
+        const PROBLEM: &str = "the reasons why orders stay open cannot be recorded";
+        let obstacles = settled.obstacles();
+        let record = || self.store.store.record_obstacles(&obstacles);
+        if let Err(error) = retry_until.retry(PROBLEM, is_about_orders, record).await? {
+            tracing::error!(%error, "{PROBLEM}");
+        }
+        Ok(())
+    }
+
+    /// Logs the outcomes that an operator may have to act on.
+    fn log_outcomes(&self, batch: &BatchProgress<'_, OrderId>) {
+        let mut held: HashMap<&str, Vec<&OrderId>> = HashMap::new();
+        for (id, outcome) in &batch.settled.outcomes {
+            match outcome {
+                Outcome::LatePayment => {
+                    tracing::info!(order = %id, "a payment arrived after its order had ended; `overdue refunds list` shows its refund");
+                }
+                Outcome::Retried(why) if self.warnings.lets_through(&why.to_string()).is_some() => {
+                    tracing::warn!(order = %id, %why, "the payment of an order is not clear yet; its gateway is queried again later");
+                }
+                Outcome::Held(why) => held.entry(why).or_default().push(id),
+                _ => {}
+            }
+        }
+        for (reason, orders) in batch.parked() {
+            let (example, detail) = orders[0];
+            tracing::error!(orders = orders.len(), %example, %reason, detail, "orders are parked; an operator must review them");
+        }
+        for (why, orders) in held.into_iter().filter(|(why, _)| self.warnings.lets_through(why).is_some()) {
+            let example = orders.first().map_or("", |id| id.as_str());
+            tracing::warn!(
+                orders = orders.len(),
+                example,
+                why,
+                "orders wait because their payment gateway is unavailable"
+            );
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

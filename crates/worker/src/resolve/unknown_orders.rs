@@ -1,0 +1,42 @@
+use std::time::Duration;
+
+use order::{Attempts, ParkReason, RetryReason};
+use retry::Policy;
+use time::OffsetDateTime;
+
+use crate::outcome::{Outcome, RetryTime};
+
+/// Retries of orders and timers that the order store does not have. A message can be faster than the commit of its
+/// order.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct UnknownOrders {
+    /// Number of attempts after which the order is parked.
+    pub attempts_max: u32,
+    /// Back-off between the attempts.
+    pub back_off: Policy,
+}
+
+impl Default for UnknownOrders {
+    fn default() -> Self {
+        let back_off = Policy { initial: Duration::from_secs(1), max: Duration::from_secs(30) };
+        Self { attempts_max: 5, back_off }
+    }
+}
+
+impl UnknownOrders {
+    /// Counts an attempt, and returns whether the order or timer is loaded again or parked.
+    pub(crate) fn outcome(
+        &self,
+        attempts: &Attempts,
+        now: OffsetDateTime,
+        retry_reason: &RetryReason,
+        (reason, detail): (ParkReason, &str),
+    ) -> Outcome {
+        let attempts = attempts.clone().plus(now, retry_reason);
+        if attempts.made >= self.attempts_max {
+            return Outcome::Parked { reason, detail: detail.to_owned() };
+        }
+        let when = RetryTime::backed_off(now, self.back_off.nominal(attempts.made));
+        Outcome::ReloadLater { attempts, when }
+    }
+}
