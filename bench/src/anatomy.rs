@@ -142,45 +142,39 @@ async fn close(servers: &Servers, count: u32, without: &Without) -> Result<f64> 
         let (deadlines, texts) = (vec![None::<OffsetDateTime>; ids.len()], vec![None::<String>; ids.len()]);
         let (rechecks, none) = (vec![None::<f64>; ids.len()], None::<String>);
         let begun = servers.cpu(&[])?.database;
-        let rows = client.within(
-            |_| true,
-            async |client| {
-                let load = client.prepare_cached(load).await?;
-                client.query(&load, &[&ids, &none]).await.map(|rows| rows.len())
-            },
-        );
+        let rows = client.within(async |client| {
+            let load = client.prepare_cached(load).await?;
+            client.query(&load, &[&ids, &none]).await.map(|rows| rows.len())
+        });
         ensure!(rows.await? == ids.len(), "not all of {BATCH} orders were loaded");
         let loaded = servers.cpu(&[])?.database;
-        let rows = client.within(
-            |_| true,
-            async |client| {
-                let (lock, close) = (client.prepare_cached(lock).await?, client.prepare_cached(&close).await?);
-                let transaction = client.transaction().await?;
-                if !matches!(without, Without::Lock) {
-                    transaction.execute(&lock, &[&ids]).await?;
-                }
-                let rows = transaction
-                    .query(
-                        &close,
-                        &[
-                            &ids,
-                            &deadlines,
-                            &texts,
-                            &"worker",
-                            &texts,
-                            &"payment timeout",
-                            &none,
-                            &none,
-                            &rechecks,
-                            &none,
-                            &false,
-                        ],
-                    )
-                    .await?;
-                transaction.commit().await?;
-                Ok(rows.len())
-            },
-        );
+        let rows = client.within(async |client| {
+            let (lock, close) = (client.prepare_cached(lock).await?, client.prepare_cached(&close).await?);
+            let transaction = client.transaction().await?;
+            if !matches!(without, Without::Lock) {
+                transaction.execute(&lock, &[&ids]).await?;
+            }
+            let rows = transaction
+                .query(
+                    &close,
+                    &[
+                        &ids,
+                        &deadlines,
+                        &texts,
+                        &"worker",
+                        &texts,
+                        &"payment timeout",
+                        &none,
+                        &none,
+                        &rechecks,
+                        &none,
+                        &false,
+                    ],
+                )
+                .await?;
+            transaction.commit().await?;
+            Ok(rows.len())
+        });
         ensure!(rows.await? == ids.len(), "not all of {BATCH} orders were closed");
         loading += loaded - begun;
         closing += servers.cpu(&[])?.database - loaded;

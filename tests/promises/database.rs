@@ -200,7 +200,7 @@ async fn a_connection_whose_server_takes_no_writes_any_more_is_dialled_anew() {
         let process = sqlx::query_scalar(process).fetch_one(&mut *connection).await;
         process.map_err(|error| DatabaseError::BadUrl(error.to_string()))
     };
-    let tokio_process = async || client.within(|_| true, async |client| client.query_one(process, &[]).await).await;
+    let tokio_process = async || client.within(async |client| client.query_one(process, &[]).await).await;
     let first: (i32, i32) = (sqlx_process().await.unwrap(), tokio_process().await.unwrap().get(0));
     assert_eq!(first.0, sqlx_process().await.unwrap(), "a connection is kept while it is good");
     // Both sessions live on, and take no writes from now on.
@@ -208,7 +208,7 @@ async fn a_connection_whose_server_takes_no_writes_any_more_is_dialled_anew() {
         let mut connection = pool.get().await.unwrap();
         sqlx::query("set default_transaction_read_only = on").execute(&mut *connection).await.unwrap();
         client
-            .within(|_| true, async |client| client.batch_execute("set default_transaction_read_only = on").await)
+            .within(async |client| client.batch_execute("set default_transaction_read_only = on").await)
             .await
             .unwrap();
     }

@@ -13,7 +13,7 @@ const COUNT: &str = "select count(*) from payments join orders on id = order_id"
 
 /// Returns the number of rows, or the reason why they cannot be read.
 async fn counted(client: &Client) -> Result<i64, String> {
-    let row = client.within(|_| false, async |client| client.query_one(COUNT, &[]).await).await;
+    let row = client.within(async |client| client.query_one(COUNT, &[]).await).await;
     match row {
         Ok(row) => Ok(row.get(0)),
         Err(CallError::Unreachable(error)) => Err(error.to_string()),

@@ -48,13 +48,10 @@ pub(crate) async fn plan(world: &World, name: &str, arguments: &str) -> String {
     let statements = store::order_statements();
     let (_, statement) = statements.iter().find(|(known, _)| *known == name).expect("a statement with this name");
     let client = world.client(1, Purpose::Settle);
-    let rows = client.within(
-        |_| false,
-        async |client| {
-            client.batch_execute(&format!("prepare statement as {statement}")).await?;
-            client.query(&format!("explain execute statement({arguments})"), &[]).await
-        },
-    );
+    let rows = client.within(async |client| {
+        client.batch_execute(&format!("prepare statement as {statement}")).await?;
+        client.query(&format!("explain execute statement({arguments})"), &[]).await
+    });
     rows.await.unwrap().iter().map(|row| row.get::<_, String>(0) + "\n").collect()
 }
 

@@ -10,7 +10,7 @@ use crate::World;
 pub async fn read_by<T>(world: &World, client: &Client, table: &str, work: impl Future<Output = T>) -> (i64, i64) {
     let flush = async || {
         let flush = async |client: &mut ClientWrapper| client.execute("select pg_stat_force_next_flush()", &[]).await;
-        client.within(|_| false, flush).await.unwrap();
+        client.within(flush).await.unwrap();
     };
     flush().await;
     let before = reads(world, table).await;

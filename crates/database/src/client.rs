@@ -1,13 +1,17 @@
 use std::time::Duration;
 
-use deadpool_postgres::ClientWrapper;
+use deadpool_postgres::{ClientWrapper, Transaction};
+use postgres_from_row::FromRow;
 use tokio::time::timeout;
-use tokio_postgres::{Error, SimpleQueryMessage};
+use tokio_postgres::error::SqlState;
+use tokio_postgres::types::{FromSqlOwned, ToSql};
+use tokio_postgres::{Error, Row, SimpleQueryMessage, Statement};
 
 use crate::DatabaseError;
 use crate::hidden_rows::HiddenRows;
 use crate::pool::{PoolSettings, PoolState, TokioPool, answer_timeout};
 use crate::row_security::{self, is_refused_by_row_security};
+use crate::sqlstate::means_busy;
 use crate::url::DatabaseUrl;
 
 /// Client of the database for the worker: pooled connections of tokio-postgres with a time limit for each call.
@@ -16,7 +20,12 @@ pub struct Client {
     pool: TokioPool,
     statement_timeout: Duration,
     answer_timeout: Duration,
+    /// True if each connection prepares a statement once.
+    keeps_plans: bool,
 }
+
+/// Values for `$1`, `$2` and so on.
+pub type Arguments<'a> = &'a [&'a (dyn ToSql + Sync)];
 
 /// Failure of a call.
 #[derive(Debug, thiserror::Error)]
@@ -34,19 +43,23 @@ pub enum CallError {
 
 impl Client {
     /// Creates a client for the servers in the URL. It connects when it is first used.
-    ///
-    /// # Errors
-    /// [`DatabaseError::BadUrl`], [`DatabaseError::BadCertificates`].
     pub fn new(url: &DatabaseUrl, settings: &PoolSettings) -> Result<Self, DatabaseError> {
         let statement_timeout = settings.statement_timeout;
         let answer_timeout = answer_timeout(statement_timeout);
-        Ok(Self { pool: TokioPool::new(url, settings)?, statement_timeout, answer_timeout })
+        Ok(Self { pool: TokioPool::new(url, settings)?, statement_timeout, answer_timeout, keeps_plans: true })
     }
 
     /// Replaces the time after which a silent connection counts as dead.
     #[must_use]
     pub fn answering_within(self, answer_timeout: Duration) -> Self {
         Self { answer_timeout, ..self }
+    }
+
+    /// Returns a client that plans each statement anew. A plan that is kept from when a table was small can read all
+    /// of it after a sudden growth.
+    #[must_use]
+    pub fn replanning(&self) -> Self {
+        Self { keeps_plans: false, ..self.clone() }
     }
 
     /// Returns the maximum duration of a statement.
@@ -75,9 +88,6 @@ impl Client {
 
     /// Checks that connections are available and keep their session on the server, which prepared statements, locks and
     /// settings need. PgBouncer assigns each transaction to any free session, unless it is configured otherwise.
-    ///
-    /// # Errors
-    /// [`DatabaseError::Unreachable`], [`DatabaseError::Refused`], [`DatabaseError::SharedSessions`].
     pub async fn probe_sessions(&self) -> Result<(), DatabaseError> {
         let (first, second) = (self.pool.take().await?, self.pool.take().await?);
         // Sessions of two open connections must differ and must not change.
@@ -89,44 +99,82 @@ impl Client {
         Ok(())
     }
 
-    /// Runs some work on a connection. The connection is discarded if it gave no response, or if `is_bad` returns true
-    /// for its error: it may be dead, or lead to a server that has become read-only, and a new one may reach a better
-    /// server.
-    ///
-    /// # Errors
-    /// [`CallError`].
+    /// Runs a statement and returns its rows.
+    pub async fn query(&self, statement: &str, arguments: Arguments<'_>) -> Result<Vec<Row>, CallError> {
+        self.within(async |client| client.query(&self.prepare(client, statement).await?, arguments).await).await
+    }
+
+    /// As [`Client::query`], with each row as a value whose fields have the names of the columns.
+    pub async fn query_as<T: FromRow>(&self, statement: &str, arguments: Arguments<'_>) -> Result<Vec<T>, CallError> {
+        Ok(self.query(statement, arguments).await?.iter().map(T::try_from_row).collect::<Result<_, _>>()?)
+    }
+
+    /// As [`Client::query`], for a statement that returns exactly one row.
+    pub async fn query_one(&self, statement: &str, arguments: Arguments<'_>) -> Result<Row, CallError> {
+        self.within(async |client| client.query_one(&self.prepare(client, statement).await?, arguments).await).await
+    }
+
+    /// As [`Client::query_one`], and returns the row's first column.
+    pub async fn query_value<T: FromSqlOwned>(
+        &self,
+        statement: &str,
+        arguments: Arguments<'_>,
+    ) -> Result<T, CallError> {
+        Ok(self.query_one(statement, arguments).await?.try_get(0)?)
+    }
+
+    /// Runs a statement and returns the number of rows that it has changed.
+    pub async fn execute(&self, statement: &str, arguments: Arguments<'_>) -> Result<u64, CallError> {
+        self.within(async |client| client.execute(&self.prepare(client, statement).await?, arguments).await).await
+    }
+
+    /// Runs some work in a transaction, which is committed if the work succeeds.
+    pub async fn transaction<T>(
+        &self,
+        work: impl AsyncFnOnce(&Transaction<'_>) -> Result<T, Error>,
+    ) -> Result<T, CallError> {
+        let committed = async |client: &mut ClientWrapper| {
+            let transaction = client.transaction().await?;
+            let result = work(&transaction).await?;
+            transaction.commit().await.map(|()| result)
+        };
+        self.within(committed).await
+    }
+
+    /// As [`Client::transaction`], for rare work that may read all orders. Its time limit is ten minutes.
+    pub async fn long_transaction<T>(
+        &self,
+        work: impl AsyncFnOnce(&Transaction<'_>) -> Result<T, Error>,
+    ) -> Result<T, CallError> {
+        let unlimited = async |transaction: &Transaction<'_>| {
+            transaction.batch_execute("set local statement_timeout = 0").await?;
+            work(transaction).await
+        };
+        self.clone().answering_within(Duration::from_mins(10)).transaction(unlimited).await
+    }
+
+    /// Runs some work on one connection. The connection is discarded if it may be at fault, because a new one may reach
+    /// a better server.
     pub async fn within<T>(
         &self,
-        is_bad: fn(&Error) -> bool,
         work: impl AsyncFnOnce(&mut ClientWrapper) -> Result<T, Error>,
     ) -> Result<T, CallError> {
         let mut client = self.pool.get().await?;
-        let outcome = match timeout(self.answer_timeout, work(&mut client)).await {
-            Ok(answer) => answer.map_err(CallError::Driver),
-            Err(_) => Err(CallError::Silent(self.answer_timeout.as_millis())),
+        let error = match timeout(self.answer_timeout, work(&mut client)).await {
+            Ok(Ok(answer)) => return Ok(answer),
+            Ok(Err(error)) if !is_connection_error(&error) => return Err(error.into()),
+            Ok(Err(error)) => CallError::Driver(error),
+            Err(_) => CallError::Silent(self.answer_timeout.as_millis()),
         };
-        let bad = match &outcome {
-            Ok(_) | Err(CallError::Unreachable(_)) => false,
-            Err(CallError::Silent(_)) => true,
-            Err(CallError::Driver(error)) => is_bad(error),
-        };
-        if bad {
-            drop(deadpool::managed::Object::take(client));
+        drop(deadpool::managed::Object::take(client));
+        // The new connection finds out which tables hide rows, or is set up for policies that were added.
+        if matches!(&error, CallError::Driver(error) if is_refused_by_row_security(error)) {
+            self.pool.connect_anew().await?;
         }
-        match outcome {
-            // The new connection finds out which tables hide rows, or is set up for policies that were added.
-            Err(CallError::Driver(error)) if is_refused_by_row_security(&error) => {
-                self.pool.connect_anew().await?;
-                Err(CallError::Driver(error))
-            }
-            outcome => outcome,
-        }
+        Err(error)
     }
 
     /// Returns the tables that hide rows from a user of Overdue's database roles, each user with its own.
-    ///
-    /// # Errors
-    /// [`DatabaseError::Unreachable`], [`DatabaseError::Refused`].
     pub async fn hidden_rows(&self) -> Result<Vec<HiddenRows>, DatabaseError> {
         let mut connection = self.pool.get().await?;
         let hidden = row_security::hidden_from_all_users(&mut **connection).await;
@@ -137,9 +185,6 @@ impl Client {
     }
 
     /// Returns a connection that does not belong to the pool any longer, for exclusive use.
-    ///
-    /// # Errors
-    /// [`DatabaseError::Unreachable`], [`DatabaseError::Refused`].
     pub async fn take(&self) -> Result<ClientWrapper, DatabaseError> {
         self.pool.take().await
     }
@@ -149,6 +194,29 @@ impl Client {
     pub fn state(&self) -> PoolState {
         self.pool.state()
     }
+
+    async fn prepare(&self, client: &ClientWrapper, statement: &str) -> Result<Statement, Error> {
+        if self.keeps_plans { client.prepare_cached(statement).await } else { client.prepare(statement).await }
+    }
+}
+
+/// Returns true if the connection may be at fault: it is dead, its server has become read-only, or row security has
+/// changed since it was set up.
+fn is_connection_error(error: &Error) -> bool {
+    match error.code() {
+        None => !is_conversion_error(error),
+        Some(&SqlState::QUERY_CANCELED) => false,
+        Some(code) => means_busy(code.code()) || is_refused_by_row_security(error),
+    }
+}
+
+/// Returns true if the driver could not convert a value into the expected type. Only the error's text shows that.
+#[must_use]
+pub fn is_conversion_error(error: &Error) -> bool {
+    let text = error.to_string();
+    ["error serializing parameter", "error deserializing column", "invalid column", "expected "]
+        .iter()
+        .any(|start| text.starts_with(start))
 }
 
 /// Returns the process ID of the session's server process, without preparing a statement.

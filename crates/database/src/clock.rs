@@ -26,9 +26,6 @@ impl ServerTime {
 }
 
 /// Queries the server's current time.
-///
-/// # Errors
-/// Errors of the database.
 pub async fn read_clock(connection: &mut PgConnection) -> Result<OffsetDateTime, sqlx::Error> {
     sqlx::query_scalar("select clock_timestamp()").fetch_one(connection).await
 }

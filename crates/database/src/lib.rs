@@ -33,7 +33,7 @@ mod tokio_pool;
 mod url;
 mod url_parts;
 
-pub use client::{CallError, Client};
+pub use client::{Arguments, CallError, Client, is_conversion_error};
 pub use clock::{ServerTime, read_clock};
 pub use deadpool_postgres::{ClientWrapper, Transaction};
 pub use encoding::OtherEncoding;

@@ -88,18 +88,12 @@ const HELD: &str = "a connection is held until it is dropped";
 
 impl SqlxPool {
     /// Creates a pool for the servers in the URL.
-    ///
-    /// # Errors
-    /// [`DatabaseError::BadUrl`], [`DatabaseError::BadCertificates`].
     pub fn new(url: &DatabaseUrl, settings: &PoolSettings) -> Result<Self, DatabaseError> {
         let connector = Connector::new(url, settings.purpose, settings.statement_timeout)?;
         Ok(Self(Bounded::new(SqlxManager::new(connector.clone())?, &connector, url, settings)?))
     }
 
     /// Returns a connection as soon as one is free.
-    ///
-    /// # Errors
-    /// [`DatabaseError::Unreachable`], [`DatabaseError::Refused`].
     pub async fn get(&self) -> Result<SqlxConnection, DatabaseError> {
         self.0.get().await.map(|connection| SqlxConnection(Some(connection)))
     }

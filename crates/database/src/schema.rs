@@ -85,9 +85,6 @@ static MIGRATOR: LazyLock<Migrator> = LazyLock::new(|| {
 /// Several processes may call this at the same time. Each waits until the connection of the previous one is closed, so
 /// the connection should be used only for this, and for other work that must not run twice at a time. It has no
 /// statement timeout afterwards.
-///
-/// # Errors
-/// [`SchemaError`].
 pub async fn migrate(connection: &mut PgConnection) -> Result<i64, SchemaError> {
     // Indexes of large tables, and the wait for another program, take longer than the statement timeout.
     sqlx::raw_sql("set statement_timeout = 0; set lock_timeout = 0").execute(&mut *connection).await?;
@@ -150,9 +147,6 @@ fn is_locked(error: &sqlx::Error) -> bool {
 }
 
 /// Returns the version of the schema if this program can work with it. Every role checks this before it starts.
-///
-/// # Errors
-/// [`SchemaError`].
 pub async fn check(connection: &mut PgConnection) -> Result<i64, SchemaError> {
     let exists: bool =
         sqlx::query_scalar("select to_regclass($1) is not null").bind(TABLE).fetch_one(&mut *connection).await?;

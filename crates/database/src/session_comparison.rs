@@ -53,7 +53,7 @@ pub async fn session_properties(
     let mut connection = SqlxPool::new(url, &settings)?.get().await?;
     let by_sqlx = query(&mut connection).await.map_err(|error| unreachable(trace::causes(&error)))?;
     let client = Client::new(url, &settings)?;
-    let row = client.within(|_| true, async |client| client.query_one(PROPERTIES_QUERY, &[]).await).await;
+    let row = client.query_one(PROPERTIES_QUERY, &[]).await;
     let row = row.map_err(|error| match error {
         CallError::Unreachable(error) => error,
         other => unreachable(other.to_string()),

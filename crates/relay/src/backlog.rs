@@ -14,9 +14,6 @@ pub struct Backlog {
 }
 
 /// Returns the current backlog of the outbox.
-///
-/// # Errors
-/// Errors of the database.
 pub async fn backlog(connection: &mut PgConnection) -> Result<Backlog, sqlx::Error> {
     let (timeouts, events, oldest_age_s) = sqlx::query_as(
         "select count(*) filter (where event is null), coalesce(sum(events) filter (where event is not null), 0)::bigint,
@@ -30,9 +27,6 @@ pub async fn backlog(connection: &mut PgConnection) -> Result<Backlog, sqlx::Err
 
 /// Returns the number of events that wait in the outbox because a queue did not accept them, by type, and the backlog of
 /// all other rows.
-///
-/// # Errors
-/// Errors of the database.
 pub async fn refused_events(connection: &mut PgConnection) -> Result<(BTreeMap<String, i64>, Backlog), sqlx::Error> {
     let rows: Vec<(Option<String>, i64, i64, f64)> = sqlx::query_as(
         "select refused_type, count(*) filter (where event is null), coalesce(sum(events) filter (where event is not null), 0)::bigint,

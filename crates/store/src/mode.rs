@@ -7,7 +7,7 @@ use serde::Serialize;
 use time::OffsetDateTime;
 
 use crate::StoreError;
-use crate::sql::{DatabaseClock, is_connection_error, query_rows};
+use crate::sql::DatabaseClock;
 
 /// Mode of a deployment, on which all its processes agree.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -61,9 +61,6 @@ const SWITCH_MAX: Duration = Duration::from_mins(10);
 
 impl Mode {
     /// Returns the mode of the deployment.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn of(client: &Client) -> Result<Self, StoreError> {
         Ok(watch_period(client).await?.map_or(Self::Closing, |period| period.mode()))
     }
@@ -84,14 +81,11 @@ impl WatchPeriod {
 }
 
 /// Returns the present or last watch, or `None` if the deployment has never watched.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn watch_period(client: &Client) -> Result<Option<WatchPeriod>, StoreError> {
     let find = "select begun_at, ended_at, closed_at_once, held, is_first, armed_at is not null as is_armed,
                        listed_at is not null as is_listed, closing_problem
                 from watch_mode where is_only";
-    let Some(row) = query_rows(client, find, &[]).await?.pop() else { return Ok(None) };
+    let Some(row) = client.query(find, &[]).await?.pop() else { return Ok(None) };
     Ok(Some(WatchPeriod {
         begun_at: row.try_get("begun_at")?,
         ended_at: row.try_get("ended_at")?,
@@ -115,7 +109,7 @@ pub async fn switch_mode(client: &Client, mode: Mode, silent_after: Duration) ->
     let (watches, silent_s) = (mode == Mode::Watching, silent_after.as_secs_f64());
     let client = client.clone().answering_within(SWITCH_MAX);
     loop {
-        let switched = client.within(is_connection_error, async |client| {
+        let switched = client.within(async |client| {
             let transaction = client.transaction().await?;
             transaction.batch_execute("set local statement_timeout = 0").await?;
             let switch = "select overdue_switch_mode($1, $2 * interval '1 second')";

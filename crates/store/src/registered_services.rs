@@ -5,7 +5,6 @@ use data_encoding::HEXLOWER;
 use database::Client;
 use sha2::{Digest, Sha256};
 
-use crate::sql::is_connection_error;
 use crate::{StoreError, TablePlace, foreign_owner, table_places};
 
 /// Kind of a service that processes call.
@@ -28,9 +27,6 @@ impl ServiceKind {
 
 /// Registers services that this process calls, each with its name and URL. Returns the names of those that another
 /// database has registered of which this one is a copy, with a description of that database.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn register_services(
     client: &Client,
     kind: ServiceKind,
@@ -40,7 +36,7 @@ pub async fn register_services(
     let Some(here) = places.first().map(TablePlace::mark) else { return Ok(Vec::new()) };
     let names: Vec<&str> = services.iter().map(|(name, _)| *name).collect();
     let fingerprints: Vec<String> = services.iter().map(|(_, url)| HEXLOWER.encode(&Sha256::digest(url))).collect();
-    let rows = client.within(is_connection_error, async |client| {
+    let rows = client.within(async |client| {
         let register = "insert into registered_services (kind, fingerprint, name, owner)
                         select $1, s.fingerprint, s.name, $4 from unnest($2::text[], $3::text[]) as s (fingerprint, name)
                         on conflict do nothing";
@@ -59,12 +55,9 @@ pub async fn register_services(
 
 /// Makes this database the owner of all accounts and services that it has on record, after it has replaced the one that
 /// registered them.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn claim_registrations(client: &Client) -> Result<(), StoreError> {
     let Some(here) = table_places(client).await?.first().map(TablePlace::mark) else { return Ok(()) };
-    let claim = client.within(is_connection_error, async |client| {
+    let claim = client.within(async |client| {
         client.execute("update gateways set owner = $1 where owner is distinct from $1", &[&here]).await?;
         client.execute("update registered_services set owner = $1 where owner is distinct from $1", &[&here]).await
     });

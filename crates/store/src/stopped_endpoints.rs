@@ -3,7 +3,6 @@ use serde::Serialize;
 use time::OffsetDateTime;
 
 use crate::StoreError;
-use crate::sql::is_connection_error;
 
 /// Endpoints of webhooks that get no events until an operator resumes them.
 #[derive(Clone)]
@@ -33,15 +32,9 @@ impl StoppedEndpoints {
     }
 
     /// Returns all stopped endpoints by ascending name.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn all(&self) -> Result<Vec<StoppedEndpoint>, StoreError> {
-        let rows = self.client.within(is_connection_error, async |client| {
-            let all = "select name, stopped_at, reason, stopped_by from webhook_endpoints order by name";
-            let all = client.prepare_cached(all).await?;
-            client.query(&all, &[]).await
-        });
+        let all = "select name, stopped_at, reason, stopped_by from webhook_endpoints order by name";
+        let rows = self.client.query(all, &[]).await?;
         let endpoint = |row: &tokio_postgres::Row| {
             Ok(StoppedEndpoint {
                 name: row.try_get("name")?,
@@ -50,39 +43,26 @@ impl StoppedEndpoints {
                 stopped_by: row.try_get("stopped_by")?,
             })
         };
-        let endpoints: Result<_, tokio_postgres::Error> = rows.await?.iter().map(endpoint).collect();
+        let endpoints: Result<_, tokio_postgres::Error> = rows.iter().map(endpoint).collect();
         Ok(endpoints?)
     }
 
     /// Stops an endpoint and announces that by an event. Returns false if the endpoint was already stopped.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the endpoint cannot be stopped.
     pub async fn stop(&self, name: &str, reason: &str, by: &str) -> Result<bool, StoreError> {
-        let stopped = self.client.within(is_connection_error, async |client| {
-            let stop = "with stopped as (
-                     insert into webhook_endpoints (name, reason, stopped_by) values ($1, $2, $3)
-                     on conflict (name) do nothing
-                     returning name, stopped_at, reason, stopped_by
-                 )
-                 insert into outbox (order_id, due_at, traceparent, event, event_id, data)
-                 select e.* from stopped, overdue_event('endpoint.stopped', stopped.name,
-                     concat_ws(':', 'endpoint', stopped.name, extract(epoch from stopped.stopped_at)), stopped.stopped_at, null, null, null,
-                     fact_at => stopped.stopped_at, reason => stopped.reason, actor => stopped.stopped_by) e";
-            let stop = client.prepare_cached(stop).await?;
-            client.execute(&stop, &[&name, &reason, &by]).await
-        });
-        Ok(stopped.await? > 0)
+        let stop = "with stopped as (
+                 insert into webhook_endpoints (name, reason, stopped_by) values ($1, $2, $3)
+                 on conflict (name) do nothing
+                 returning name, stopped_at, reason, stopped_by
+             )
+             insert into outbox (order_id, due_at, traceparent, event, event_id, data)
+             select e.* from stopped, overdue_event('endpoint.stopped', stopped.name,
+                 concat_ws(':', 'endpoint', stopped.name, extract(epoch from stopped.stopped_at)), stopped.stopped_at, null, null, null,
+                 fact_at => stopped.stopped_at, reason => stopped.reason, actor => stopped.stopped_by) e";
+        Ok(self.client.execute(stop, &[&name, &reason, &by]).await? > 0)
     }
 
     /// Resumes an endpoint. Returns true if it was stopped.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the endpoint cannot be resumed.
     pub async fn resume(&self, name: &str) -> Result<bool, StoreError> {
-        let resumed = self.client.within(is_connection_error, async |client| {
-            client.execute("delete from webhook_endpoints where name = $1", &[&name]).await
-        });
-        Ok(resumed.await? > 0)
+        Ok(self.client.execute("delete from webhook_endpoints where name = $1", &[&name]).await? > 0)
     }
 }

@@ -4,7 +4,6 @@ use database::Client;
 use tokio_postgres::error::SqlState;
 
 use crate::StoreError;
-use crate::sql::is_connection_error;
 
 /// Schema with tables of Overdue, or another database of the same server.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -49,11 +48,8 @@ pub fn foreign_owner(places: &[TablePlace], mark: &str) -> Option<String> {
 
 /// Returns the place of the tables that this client uses, and then other places on the same server that may have tables
 /// of Overdue. Returns nothing if the server does not let this user query them.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn table_places(client: &Client) -> Result<Vec<TablePlace>, StoreError> {
-    let rows = client.within(is_connection_error, async |client| {
+    let rows = client.within(async |client| {
         let places = "with here as (
                  select s.system_identifier::text as server, d.oid::bigint as database, c.relnamespace::bigint as schema
                  from pg_control_system() s, pg_database d, pg_class c

@@ -240,9 +240,6 @@ const WITHOUT_LIMITS: &str = "
     select set_config(name, '0', true) from pg_settings where name = 'transaction_timeout'";
 
 /// Checks all rules in one snapshot. `grace` is the accepted delay of a close or a publish.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn audit(client: &Client, grace: Duration) -> Result<Audit, StoreError> {
     let is_stock_remote = registered_order_location(client).await?.is_some_and(|location| location.is_remote());
     // The connection leaves the pool, because the rules may take longer than the time limit of a call.

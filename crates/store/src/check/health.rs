@@ -3,7 +3,6 @@
 use database::Client;
 
 use crate::StoreError;
-use crate::sql::query_value;
 
 /// Indexes that frequent statements need, with the consequence if one is missing. A shop's own tables need indexes on
 /// the same columns.
@@ -33,96 +32,65 @@ const INDEXES: [(&str, &str); 20] = [
 /// Returns the number of orders that are pending a minute or more after their deadline: messages and sweep have missed
 /// them or cannot settle them. Orders with a payment at a gateway do not count, because they may have to wait. The
 /// sweep counts these as stuck.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn orders_past_deadline(client: &Client) -> Result<i64, StoreError> {
-    query_value(
-        client,
-        "select count(*) from orders o
+    let count = "select count(*) from orders o
          where status = 'pending' and payment_deadline < statement_timestamp() - interval '1 minute'
            and payment_deadline >= coalesce((select held_before from order_book where is_only), '-infinity')
-           and not exists (select 1 from payments p where p.order_id = o.id collate \"C\" and p.gateway <> 'none')",
-        &[],
-    )
-    .await
+           and not exists (select 1 from payments p where p.order_id = o.id collate \"C\" and p.gateway <> 'none')";
+    Ok(client.query_value(count, &[]).await?)
 }
 
 /// Returns the number of orders that are pending ten minutes after their deadline, because their gateway has not
 /// reported whether they are paid.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn orders_unclear_at_gateway(client: &Client) -> Result<i64, StoreError> {
-    query_value(
-        client,
-        "select count(*) from orders o
+    let count = "select count(*) from orders o
          where o.status = 'pending' and o.payment_deadline < statement_timestamp() - interval '10 minutes'
            and o.payment_deadline >= coalesce((select held_before from order_book where is_only), '-infinity')
-           and exists (select from payments p where p.order_id = o.id collate \"C\" and p.gateway <> 'none')",
-        &[],
-    )
-    .await
+           and exists (select from payments p where p.order_id = o.id collate \"C\" and p.gateway <> 'none')";
+    Ok(client.query_value(count, &[]).await?)
 }
 
 /// Returns the number of timers that are armed a minute or more after they were due: messages and sweep have missed
 /// them or cannot fire them.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn timers_past_due(client: &Client) -> Result<i64, StoreError> {
     let past = "select count(*) from timers
                 where state = 'armed' and due_at < statement_timestamp() - interval '1 minute'
                   and changed_at < statement_timestamp() - interval '1 minute'";
-    query_value(client, past, &[]).await
+    Ok(client.query_value(past, &[]).await?)
 }
 
 /// Returns the number of refunds that need a person.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn refunds_needing_person(client: &Client) -> Result<i64, StoreError> {
-    query_value(client, "select count(*) from refunds where state = 'needs_person'", &[]).await
+    Ok(client.query_value("select count(*) from refunds where state = 'needs_person'", &[]).await?)
 }
 
 /// Returns the number of refunds that their gateway has not accepted for an hour or more.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn refunds_waiting(client: &Client) -> Result<i64, StoreError> {
     let waiting = "select count(*) from refunds
          where state = 'requested' and coalesce(retried_at, created_at) < statement_timestamp() - interval '1 hour'";
-    query_value(client, waiting, &[]).await
+    Ok(client.query_value(waiting, &[]).await?)
 }
 
 /// Returns the number of parked messages that wait for a person. The metrics need it every ten seconds, so it is
 /// counted by index, which the filters of [`ParkedTable::count`](crate::ParkedTable::count) prevent.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn parked_messages(client: &Client) -> Result<i64, StoreError> {
-    query_value(client, "select count(*) from parked where state = 'held'", &[]).await
+    Ok(client.query_value("select count(*) from parked where state = 'held'", &[]).await?)
 }
 
 /// Returns missing and invalid indexes with the consequences.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn missing_indexes(client: &Client) -> Result<Vec<(&'static str, &'static str)>, StoreError> {
-    let usable: Vec<String> = query_value(
-        client,
-        "select coalesce(array_agg(c.relname::text), '{}') from pg_index i join pg_class c on c.oid = i.indexrelid
+    let usable: Vec<String> = client.query_value("select coalesce(array_agg(c.relname::text), '{}') from pg_index i join pg_class c on c.oid = i.indexrelid
          where i.indisvalid and i.indisready and c.relnamespace = (select relnamespace from pg_class where oid = 'outbox'::regclass)",
         &[],
     )
     .await?;
     // Indexes of partitioned tables and of a shop's own tables have other names.
-    let own_orders: bool = query_value(
-        client,
-        "select coalesce((select relkind = 'r' from pg_class where oid = to_regclass('orders')), false)",
-        &[],
-    )
-    .await?;
+    let own_orders: bool = client
+        .query_value(
+            "select coalesce((select relkind = 'r' from pg_class where oid = to_regclass('orders')), false)",
+            &[],
+        )
+        .await?;
     let missing = |(index, _): &(&str, &str)| {
         let elsewhere = index.starts_with("orders") && !own_orders;
         !elsewhere && !usable.iter().any(|name| name == index)

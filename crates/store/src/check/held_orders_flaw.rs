@@ -1,12 +1,8 @@
 use database::Client;
 
-use crate::sql::query_value;
 use crate::{Flaw, OrderLocation, StoreError, registered_order_location};
 
 /// Returns a flaw with the number of held orders and what to do about them, or `None` if there are none.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn held_orders_flaw(client: &Client) -> Result<Option<Flaw>, StoreError> {
     let held = "select coalesce((
                     select case when isfinite(held_before) then (
@@ -15,14 +11,14 @@ pub async fn held_orders_flaw(client: &Client) -> Result<Option<Flaw>, StoreErro
                           and not exists (select from order_log l where l.order_id = orders.id collate \"C\"
                                                                     and l.at >= coalesce(switched_at, '-infinity'))) end
                     from order_book where is_only), 0)";
-    let count: i64 = query_value(client, held, &[]).await?;
+    let count: i64 = client.query_value(held, &[]).await?;
     let advice = "run `overdue order close-old --with-stock` if their stock is reserved here, or `overdue order close-old --without-stock` if it \
                   is not, as after an import; customers are notified of each close. Cancel the orders that must not be closed";
     if count > 0 && registered_order_location(client).await? == Some(OrderLocation::Database) {
         return Ok(Some(Flaw::new("orders", problem(count), advice)));
     }
     let in_shop = "select coalesce((select old_orders from order_book where old_before is not null), 0)";
-    let count = count + query_value::<i64>(client, in_shop, &[]).await?;
+    let count = count + client.query_value::<i64>(in_shop, &[]).await?;
     let advice = "cancel those that must not be closed, then run `overdue order close-old`";
     Ok((count > 0).then(|| Flaw::new("orders of the shop", problem(count), advice)))
 }

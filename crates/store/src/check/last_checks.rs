@@ -7,7 +7,6 @@ use time::OffsetDateTime;
 use tokio_postgres::Row;
 
 use crate::StoreError;
-use crate::sql::is_connection_error;
 
 /// Stored reports of checks, one per check.
 #[derive(Clone)]
@@ -36,14 +35,9 @@ impl Checks {
     }
 
     /// Returns the last report of a check, or `None` if it was never run.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn last(&self, name: &str) -> Result<Option<CheckRow>, StoreError> {
-        let row = self.client.within(is_connection_error, async |client| {
-            let last = "select ran_at, ran_by, took_ms, report::text as report from checks where name = $1";
-            client.query_opt(&client.prepare_cached(last).await?, &[&name]).await
-        });
+        let last = "select ran_at, ran_by, took_ms, report::text as report from checks where name = $1";
+        let row = self.client.query(last, &[&name]).await?.pop();
         let check = |row: &Row| {
             Ok(CheckRow {
                 ran_at: row.try_get("ran_at")?,
@@ -52,22 +46,16 @@ impl Checks {
                 report: row.try_get("report")?,
             })
         };
-        row.await?.as_ref().map(check).transpose()
+        row.as_ref().map(check).transpose()
     }
 
     /// Stores the report of a check, and replaces the one before.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the report cannot be stored.
     pub async fn keep(&self, name: &str, by: &str, took: Duration, report: &str) -> Result<(), StoreError> {
         let took_ms = i64::try_from(took.as_millis()).unwrap_or(i64::MAX);
-        let kept = self.client.within(is_connection_error, async |client| {
-            let keep = "insert into checks (name, ran_by, took_ms, report) values ($1, $2, $3, $4::text::jsonb)
-                        on conflict (name) do update
-                        set ran_at = clock_timestamp(), ran_by = excluded.ran_by, took_ms = excluded.took_ms, report = excluded.report";
-            client.execute(keep, &[&name, &by, &took_ms, &report]).await
-        });
-        kept.await?;
+        let keep = "insert into checks (name, ran_by, took_ms, report) values ($1, $2, $3, $4::text::jsonb)
+                    on conflict (name) do update
+                    set ran_at = clock_timestamp(), ran_by = excluded.ran_by, took_ms = excluded.took_ms, report = excluded.report";
+        self.client.execute(keep, &[&name, &by, &took_ms, &report]).await?;
         Ok(())
     }
 }

@@ -3,7 +3,6 @@
 use database::Client;
 
 use crate::StoreError;
-use crate::sql::is_connection_error;
 
 /// Right of a role.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -23,7 +22,7 @@ const ROLES: &str = include_str!("../../../../docs/database-roles.sql");
 /// # Errors
 /// [`StoreError`] if this user does not own the tables or may not create roles.
 pub async fn grant_roles(client: &Client) -> Result<(), StoreError> {
-    Ok(client.within(is_connection_error, async |client| client.batch_execute(ROLES).await).await?)
+    Ok(client.within(async |client| client.batch_execute(ROLES).await).await?)
 }
 
 /// Returns every right that the file grants.

@@ -11,7 +11,6 @@ use super::rights::{Right, rights};
 use crate::StoreError;
 use crate::mode::UNGUARDED;
 use crate::orders::sweep_lock_holders;
-use crate::sql::{is_connection_error, query_value};
 
 /// Finding with advice.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
@@ -32,9 +31,6 @@ impl Flaw {
 }
 
 /// Returns all flaws in the setup. Changes nothing.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn flaws(client: &Client) -> Result<Vec<Flaw>, StoreError> {
     let mut flaws = durability(client).await?;
     flaws.extend(unlogged_tables(client).await?);
@@ -49,18 +45,16 @@ pub async fn flaws(client: &Client) -> Result<Vec<Flaw>, StoreError> {
 
 /// Finds settings for the server, a database or a user with which a crash loses committed changes.
 async fn durability(client: &Client) -> Result<Vec<Flaw>, StoreError> {
-    let asked = client.within(is_connection_error, async |client| {
-        let settings = "select name, '' as database, '' as role from pg_settings
-             where name in ('synchronous_commit', 'fsync', 'full_page_writes') and setting = 'off' and source not in ('database', 'user', 'database user')
-             union all
-             select split_part(s.entry, '=', 1), coalesce(quote_ident(d.datname), ''), coalesce(quote_ident(r.rolname), '')
-             from (select setdatabase, setrole, unnest(setconfig) as entry from pg_db_role_setting) s
-             left join pg_database d on d.oid = s.setdatabase left join pg_roles r on r.oid = s.setrole
-             where s.entry = 'synchronous_commit=off' and (s.setdatabase = 0 or d.datname = current_database())";
-        client.query(settings, &[]).await
-    });
+    let settings = "select name, '' as database, '' as role from pg_settings
+         where name in ('synchronous_commit', 'fsync', 'full_page_writes') and setting = 'off' and source not in ('database', 'user', 'database user')
+         union all
+         select split_part(s.entry, '=', 1), coalesce(quote_ident(d.datname), ''), coalesce(quote_ident(r.rolname), '')
+         from (select setdatabase, setrole, unnest(setconfig) as entry from pg_db_role_setting) s
+         left join pg_database d on d.oid = s.setdatabase left join pg_roles r on r.oid = s.setrole
+         where s.entry = 'synchronous_commit=off' and (s.setdatabase = 0 or d.datname = current_database())";
+    let asked = client.query(settings, &[]).await?;
     let mut flaws = Vec::new();
-    for row in asked.await? {
+    for row in asked {
         let (name, database, role): (String, String, String) = (row.try_get(0)?, row.try_get(1)?, row.try_get(2)?);
         let (scope, advice) = match (database.as_str(), role.as_str()) {
             ("", "") => ("".to_owned(), format!("run `alter system set {name} = on` and `select pg_reload_conf()`")),
@@ -89,7 +83,7 @@ async fn unlogged_tables(client: &Client) -> Result<Vec<Flaw>, StoreError> {
         let advice = format!("run `alter table {table} set logged`");
         Flaw::new(format!("table {table}"), "is unlogged: a crash of the server empties it", advice)
     };
-    Ok(query_value::<Vec<String>>(client, unlogged, &[]).await?.into_iter().map(flaw).collect())
+    Ok(client.query_value::<Vec<String>>(unlogged, &[]).await?.into_iter().map(flaw).collect())
 }
 
 /// Finds tables that hide rows from the users of Overdue's roles. These processes have stopped, but the user of this
@@ -180,7 +174,7 @@ async fn triggers(client: &Client) -> Result<Vec<Flaw>, StoreError> {
              select 1 from pg_trigger t join pg_proc f on f.oid = t.tgfoid
              where t.tgrelid = to_regclass($1) and t.tgname = $2 and f.proname = $3 and t.tgenabled in ('O', 'A'))
              or coalesce((select relkind not in ('r', 'p') from pg_class where oid = to_regclass($1)), true)";
-        query_value::<bool>(client, query, &[&table, &name, &function]).await
+        client.query_value::<bool>(query, &[&table, &name, &function]).await
     };
     let mut flaws = Vec::new();
     for (table, name, function, consequence, file) in TRIGGERS {
@@ -197,15 +191,13 @@ async fn triggers(client: &Client) -> Result<Vec<Flaw>, StoreError> {
 
 /// Finds another program that holds the sweep's lock.
 async fn foreign_lock_holder(client: &Client) -> Result<Option<Flaw>, StoreError> {
-    let asked = client.within(is_connection_error, async |client| {
-        let holder = format!(
-            "select a.pid, coalesce(a.application_name, ''), coalesce(a.usename::text, '') from ({}) l
-             join pg_stat_activity a on a.pid = l.pid where a.application_name <> current_setting('application_name')",
-            sweep_lock_holders()
-        );
-        client.query_opt(&holder, &[]).await
-    });
-    let Some(row) = asked.await? else { return Ok(None) };
+    let holder = format!(
+        "select a.pid, coalesce(a.application_name, ''), coalesce(a.usename::text, '') from ({}) l
+         join pg_stat_activity a on a.pid = l.pid where a.application_name <> current_setting('application_name')",
+        sweep_lock_holders()
+    );
+    let asked = client.query(&holder, &[]).await?.pop();
+    let Some(row) = asked else { return Ok(None) };
     let (pid, application, user): (i32, String, String) = (row.try_get(0)?, row.try_get(1)?, row.try_get(2)?);
     let problem = format!(
         "another program holds the sweep's lock (process {pid}, user {user:?}, application {application:?}), so there is no sweep"
@@ -220,24 +212,22 @@ async fn missing_rights(client: &Client) -> Result<Vec<Flaw>, StoreError> {
     let column = |of: fn(&Right) -> &str| rights.iter().map(of).collect::<Vec<&str>>();
     let (roles, tables) = (column(|right| &right.role), column(|right| &right.table));
     let (columns, privileges) = (column(|right| &right.column), column(|right| &right.privilege));
-    let asked = client.within(is_connection_error, async |client| {
-        let all = "select r.role, r.tab, r.col, r.privilege, case
-                 when not exists (select 1 from pg_roles where rolname = r.role) then null
-                 when r.privilege = 'execute' then
-                     case when to_regproc(r.tab) is not null then has_function_privilege(r.role, to_regproc(r.tab), r.privilege) end
-                 when to_regclass(r.tab) is null then null
-                 when r.col = '' then has_table_privilege(r.role, r.tab, r.privilege)
-                 when not exists (select 1 from pg_attribute where attrelid = to_regclass(r.tab) and attname = r.col) then null
-                 else has_column_privilege(r.role, r.tab, r.col, r.privilege) end as has,
-                 coalesce(
-                     case when r.privilege = 'execute' then has_function_privilege('public', to_regproc(r.tab), r.privilege)
-                          else has_table_privilege('public', to_regclass(r.tab), r.privilege) end, false) as is_public
-             from unnest($1::text[], $2::text[], $3::text[], $4::text[]) as r (role, tab, col, privilege)";
-        client.query(all, &[&roles, &tables, &columns, &privileges]).await
-    });
+    let all = "select r.role, r.tab, r.col, r.privilege, case
+             when not exists (select 1 from pg_roles where rolname = r.role) then null
+             when r.privilege = 'execute' then
+                 case when to_regproc(r.tab) is not null then has_function_privilege(r.role, to_regproc(r.tab), r.privilege) end
+             when to_regclass(r.tab) is null then null
+             when r.col = '' then has_table_privilege(r.role, r.tab, r.privilege)
+             when not exists (select 1 from pg_attribute where attrelid = to_regclass(r.tab) and attname = r.col) then null
+             else has_column_privilege(r.role, r.tab, r.col, r.privilege) end as has,
+             coalesce(
+                 case when r.privilege = 'execute' then has_function_privilege('public', to_regproc(r.tab), r.privilege)
+                      else has_table_privilege('public', to_regclass(r.tab), r.privilege) end, false) as is_public
+         from unnest($1::text[], $2::text[], $3::text[], $4::text[]) as r (role, tab, col, privilege)";
+    let asked = client.query(all, &[&roles, &tables, &columns, &privileges]).await?;
     // A role without any right of its own in this database belongs to another one.
     let (mut used, mut missing) = (HashSet::new(), BTreeMap::<String, Vec<String>>::new());
-    for row in asked.await? {
+    for row in asked {
         let (role, table): (String, String) = (row.try_get(0)?, row.try_get(1)?);
         let (column, privilege): (String, String) = (row.try_get(2)?, row.try_get(3)?);
         let column = if column.is_empty() { column } else { format!(" ({column})") };
@@ -272,32 +262,27 @@ async fn refused_orders(client: &Client) -> Result<Vec<Flaw>, StoreError> {
             advice,
         )
     };
-    Ok(query_value::<Vec<String>>(client, users, &[]).await?.into_iter().map(flaw).collect())
+    Ok(client.query_value::<Vec<String>>(users, &[]).await?.into_iter().map(flaw).collect())
 }
 
 /// Returns a flaw for each user of the worker's role that may not write the rows about remote orders. Call it only if
 /// orders are in a service of the shop.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn remote_order_flaws(client: &Client) -> Result<Vec<Flaw>, StoreError> {
     // A role without any right in this database belongs to another one.
-    let asked = client.within(is_connection_error, async |client| {
-        let users = "select quote_ident(u.rolname) from pg_roles w
-             join pg_roles u on u.rolcanlogin and not u.rolsuper and pg_has_role(u.oid, w.oid, 'usage')
-             where w.rolname = 'overdue_worker' and has_column_privilege(w.oid, 'orders', 'closed_at', 'update')
-               and not (has_column_privilege(u.oid, 'orders', 'payment_deadline', 'insert')
-                        and has_column_privilege(u.oid, 'orders', 'amount_minor', 'update'))
-             order by 1";
-        client.query(users, &[]).await
-    });
+    let users = "select quote_ident(u.rolname) from pg_roles w
+         join pg_roles u on u.rolcanlogin and not u.rolsuper and pg_has_role(u.oid, w.oid, 'usage')
+         where w.rolname = 'overdue_worker' and has_column_privilege(w.oid, 'orders', 'closed_at', 'update')
+           and not (has_column_privilege(u.oid, 'orders', 'payment_deadline', 'insert')
+                    and has_column_privilege(u.oid, 'orders', 'amount_minor', 'update'))
+         order by 1";
+    let asked = client.query(users, &[]).await?;
     let flaw = |row: &Row| {
         let user: String = row.try_get(0)?;
         let problem =
             "may not write the rows that mirror the orders of the shop's service, so no order is settled".to_owned();
         Ok(Flaw::new(format!("user {user}"), problem, format!("run `grant overdue_mirror to {user}`")))
     };
-    let flaws: Result<Vec<Flaw>, tokio_postgres::Error> = asked.await?.iter().map(flaw).collect();
+    let flaws: Result<Vec<Flaw>, tokio_postgres::Error> = asked.iter().map(flaw).collect();
     Ok(flaws?)
 }
 
@@ -307,10 +292,10 @@ async fn try_closing(client: &Client) -> Result<Option<Flaw>, StoreError> {
     const BEGIN: &str = "begin; set local lock_timeout = '300ms'; select set_config('overdue.writes_log', 'on', true)";
     let is_allowed = "select has_table_privilege('orders', 'update') or has_any_column_privilege('orders', 'update')";
     let is_writable = "select not pg_is_in_recovery() and current_setting('transaction_read_only') = 'off'";
-    if !query_value::<bool>(client, is_allowed, &[]).await? || !query_value::<bool>(client, is_writable, &[]).await? {
+    if !client.query_value::<bool>(is_allowed, &[]).await? || !client.query_value::<bool>(is_writable, &[]).await? {
         return Ok(None);
     }
-    let tried = client.within(is_connection_error, async |client| {
+    let tried = client.within(async |client| {
         client.batch_execute(BEGIN).await?;
         client.batch_execute(UNGUARDED).await?;
         let outcome = async {
@@ -350,6 +335,6 @@ async fn suspects(client: &Client) -> Result<String, StoreError> {
              where tgrelid = 'orders'::regclass and not tgisinternal and not starts_with(f.proname, 'overdue_') and tgenabled <> 'D'
              union all select 'rule ' || rulename from pg_rewrite where ev_class = 'orders'::regclass and rulename <> '_RETURN'
              union all select 'policy ' || polname from pg_policy where polrelid = 'orders'::regclass) s";
-    let named: String = query_value(client, query, &[]).await?;
+    let named: String = client.query_value(query, &[]).await?;
     Ok(if named.is_empty() { named } else { format!(" ({named})") })
 }

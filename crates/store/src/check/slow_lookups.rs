@@ -7,7 +7,6 @@ use tokio_postgres::SimpleQueryMessage;
 use tokio_postgres::error::SqlState;
 
 use crate::StoreError;
-use crate::sql::{is_connection_error, query_value};
 
 /// Look-up that happens for every order and has no index.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -56,9 +55,6 @@ struct Scan {
 /// Returns the frequent look-ups without an index. `client` must have connections for settling
 /// ([`database::Purpose::Settle`]), on which PostgreSQL scans a whole table only if there is no other way, however
 /// small the table is.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn slow_lookups(client: &Client) -> Result<Vec<SlowLookup>, StoreError> {
     let mut slow = Vec::new();
     for (relation, column) in LOOKUPS {
@@ -109,7 +105,7 @@ async fn can_be_indexed(client: &Client, table: &str, expressions: &str) -> Resu
     let attempt = async |client: &mut ClientWrapper| {
         Ok(client.batch_execute(&attempt).await.is_err_and(|error| is_refused(&error)))
     };
-    Ok(!client.within(is_connection_error, attempt).await?)
+    Ok(!client.within(attempt).await?)
 }
 
 /// Returns the scan of the largest table that this query reads as a whole.
@@ -122,11 +118,11 @@ async fn largest_scan(client: &Client, query: &str) -> Result<Option<Scan>, Stor
         let (schema, name, alias) = (text("Schema"), text("Relation Name"), text("Alias"));
         let count = "select nullif(reltuples, -1)::bigint from pg_class join pg_namespace n on n.oid = relnamespace
                      where nspname = $1::text and relname = $2::text";
-        let rows: Option<i64> = query_value(client, count, &[&schema, &name]).await?;
+        let rows: Option<i64> = client.query_value(count, &[&schema, &name]).await?;
         if largest.as_ref().is_some_and(|largest| rows < largest.rows) {
             continue;
         }
-        let table = query_value(client, "select format('%I.%I', $1::text, $2::text)", &[&schema, &name]).await?;
+        let table = client.query_value("select format('%I.%I', $1::text, $2::text)", &[&schema, &name]).await?;
         let output = scan["Output"].as_array().into_iter().flatten().filter_map(Value::as_str);
         let output = output.map(|expression| without_alias(expression, &alias)).collect();
         largest = Some(Scan { table, rows, filter: text("Filter"), alias, output });
@@ -139,7 +135,7 @@ async fn largest_scan(client: &Client, query: &str) -> Result<Option<Scan>, Stor
 async fn plan(client: &Client, query: &str) -> Result<Value, StoreError> {
     // In a table of a few rows, reading all of a covering index is cheaper than using the right one.
     let explain = format!("set local enable_indexonlyscan = off; explain (format json, verbose) {query}");
-    let messages = client.within(is_connection_error, async |client| client.simple_query(&explain).await).await?;
+    let messages = client.within(async |client| client.simple_query(&explain).await).await?;
     let text: String = messages
         .iter()
         .filter_map(|message| match message {

@@ -5,7 +5,6 @@ use database::{Client, ClientWrapper};
 use order::OrderStatus;
 use tokio_postgres::error::SqlState;
 
-use crate::sql::{is_connection_error, query_value};
 use crate::{Flaw, StoreError};
 
 /// Begins the transaction of a check. The time limit is short, because there may be no index for the query.
@@ -38,9 +37,6 @@ const STATUSES: &str = "with recursive found (status) as (
     select status from found where status is not null limit 50";
 
 /// Returns flaws of the views `orders` and `inventory`. The rows of tables with a primary key are not checked.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn view_flaws(client: &Client) -> Result<Vec<Flaw>, StoreError> {
     let mut flaws = Vec::new();
     for (view, column) in WRITTEN_COLUMNS {
@@ -95,7 +91,7 @@ async fn is_read_only(client: &Client, view: &str, column: &str) -> Result<bool,
     let prepare = async |client: &mut ClientWrapper| {
         Ok(client.prepare(&update).await.is_err_and(|error| error.code().is_some_and(|code| refusals.contains(code))))
     };
-    Ok(client.within(is_connection_error, prepare).await?)
+    Ok(client.within(prepare).await?)
 }
 
 /// Returns true if a unique index of the table covers just this column.
@@ -103,12 +99,12 @@ async fn has_key(client: &Client, table: &str, column: &str) -> Result<bool, Sto
     let key = "select exists (
         select from pg_index i join pg_attribute a on a.attrelid = i.indrelid and a.attnum = i.indkey[0]
         where i.indrelid = to_regclass($1) and i.indisunique and i.indnkeyatts = 1 and i.indpred is null and a.attname = $2)";
-    query_value(client, key, &[&table, &column]).await
+    Ok(client.query_value(key, &[&table, &column]).await?)
 }
 
 /// Returns the texts that a query finds, or nothing if it takes too long.
 async fn texts(client: &Client, query: &str) -> Result<Vec<String>, StoreError> {
-    let found = client.within(is_connection_error, async |client: &mut ClientWrapper| {
+    let found = client.within(async |client: &mut ClientWrapper| {
         client.batch_execute(BEGIN).await?;
         let rows = client.query(query, &[]).await;
         client.batch_execute("rollback").await?;

@@ -7,7 +7,6 @@ use database::Client;
 use order::LatePayments;
 
 use crate::StoreError;
-use crate::sql::query_rows;
 
 /// Rule for payments that arrive after the timeout has closed their order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -36,13 +35,10 @@ impl Default for LatePaymentRule {
 
 impl LatePaymentRule {
     /// Returns the rule of the deployment.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn registered(client: &Client) -> Result<(Self, RuleOrigin), StoreError> {
         let find = "select late_payments, (extract(epoch from late_payments_within) * 1000)::bigint, is_set_by_command
                     from order_policy where is_only";
-        let Some(row) = query_rows(client, find, &[]).await?.pop() else {
+        let Some(row) = client.query(find, &[]).await?.pop() else {
             return Ok((Self::default(), RuleOrigin::Process));
         };
         let treatment = row.try_get::<_, &str>(0)?.parse().unwrap_or_default();
@@ -51,9 +47,6 @@ impl LatePaymentRule {
     }
 
     /// Makes this the rule of the deployment, for all payments from now on.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be changed.
     pub async fn register(self, client: &Client, origin: RuleOrigin) -> Result<(), StoreError> {
         let register = "insert into order_policy (late_payments, late_payments_within, is_set_by_command)
                         values ($1, $2 * interval '1 second', $3)
@@ -62,6 +55,7 @@ impl LatePaymentRule {
                             late_payments_within = excluded.late_payments_within,
                             is_set_by_command = excluded.is_set_by_command";
         let (within_s, is_command) = (self.within.as_secs_f64(), origin == RuleOrigin::Command);
-        query_rows(client, register, &[&self.treatment.as_str(), &within_s, &is_command]).await.map(drop)
+        client.execute(register, &[&self.treatment.as_str(), &within_s, &is_command]).await?;
+        Ok(())
     }
 }

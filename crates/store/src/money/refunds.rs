@@ -11,7 +11,7 @@ use tokio_postgres::Row;
 use tokio_postgres::types::ToSql;
 
 use crate::StoreError;
-use crate::sql::{agreeing_array, is_connection_error};
+use crate::sql::agreeing_array;
 
 /// Refunds of payments that do not pay an order.
 #[derive(Clone)]
@@ -125,27 +125,20 @@ impl Refunds {
     }
 
     /// Claims refunds at these gateways whose next step is due. No other process claims them until the lease ends.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn claim(
         &self,
         gateways: &[String],
         count_max: i64,
         lease: Duration,
     ) -> Result<Vec<DueRefund>, StoreError> {
-        let rows = self.client.within(is_connection_error, async |client| {
-            let claim = client.prepare_cached(include_str!("claim_refunds.sql")).await?;
-            client.query(&claim, &[&gateways, &count_max, &lease.as_secs_f64(), &agreeing_array()]).await
-        });
-        let rows = rows.await?;
+        let rows = self
+            .client
+            .query(include_str!("claim_refunds.sql"), &[&gateways, &count_max, &lease.as_secs_f64(), &agreeing_array()])
+            .await?;
         Ok(rows.iter().filter_map(|row| due_refund(row).transpose()).collect::<Result<_, _>>()?)
     }
 
     /// Records the result of a step, unless the refund has ended. Returns true if it was recorded.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn record(&self, refund_no: &str, progress: &RefundProgress) -> Result<bool, StoreError> {
         let (state, attempts, problem, wait, succeeded_at) = match progress {
             RefundProgress::Again { step, attempts, problem, wait } => {
@@ -156,19 +149,17 @@ impl Refunds {
             RefundProgress::Succeeded(at) => ("succeeded", None, None, 0.0, *at),
             RefundProgress::NeedsPerson(problem) => ("needs_person", None, Some(problem.as_str()), 0.0, None),
         };
-        let recorded = self.client.within(is_connection_error, async |client| {
-            let record = client.prepare_cached(include_str!("record_refund.sql")).await?;
-            client
-                .query(&record, &[&refund_no, &state, &attempts, &problem, &wait, &succeeded_at, &agreeing_array()])
-                .await
-        });
-        Ok(!recorded.await?.is_empty())
+        let recorded = self
+            .client
+            .query(
+                include_str!("record_refund.sql"),
+                &[&refund_no, &state, &attempts, &problem, &wait, &succeeded_at, &agreeing_array()],
+            )
+            .await?;
+        Ok(!recorded.is_empty())
     }
 
     /// Returns refunds, the newest first. `None` stands for any state.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn list(&self, state: Option<&str>, count_max: i64) -> Result<Vec<RefundRecord>, StoreError> {
         self.records(
             "$1::text is null or state = $1 order by created_at desc, refund_no limit $2",
@@ -178,9 +169,6 @@ impl Refunds {
     }
 
     /// Returns refunds that need a person, the oldest first, starting after the refund with this time and number.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn needing_person(
         &self,
         after: Option<(OffsetDateTime, &str)>,
@@ -193,80 +181,54 @@ impl Refunds {
     }
 
     /// Returns the refunds of an order, the oldest first.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn of_order(&self, id: &str) -> Result<Vec<RefundRecord>, StoreError> {
         self.records("order_id = $1 order by created_at, refund_no limit 100", &[&id]).await
     }
 
     /// Returns a refund.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn get(&self, refund_no: &str) -> Result<Option<RefundRecord>, StoreError> {
         Ok(self.records("refund_no = $1", &[&refund_no]).await?.pop())
     }
 
     async fn records(&self, condition: &str, values: &[&(dyn ToSql + Sync)]) -> Result<Vec<RefundRecord>, StoreError> {
-        let rows = self.client.within(is_connection_error, async |client| {
-            let list = format!(
-                "select refund_no, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason, state, problem,
-                     attempts, created_at, succeeded_at, went_back, said, next_attempt_at
-                 from refunds where {condition}"
-            );
-            client.query(&list, values).await
-        });
-        Ok(rows.await?.iter().map(record).collect::<Result<_, _>>()?)
+        let list = format!(
+            "select refund_no, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason, state, problem,
+                 attempts, created_at, succeeded_at, went_back, said, next_attempt_at
+             from refunds where {condition}"
+        );
+        let rows = self.client.replanning().query(&list, values).await?;
+        Ok(rows.iter().map(record).collect::<Result<_, _>>()?)
     }
 
     /// Requests a refund that needed a person again, under the same number. Returns false if no refund with this number
     /// needs a person, or if its money could not be credited, so that there is nothing to request.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn retry(&self, refund_no: &str) -> Result<bool, StoreError> {
-        let retried = self.client.within(is_connection_error, async |client| {
-            let retry = "update refunds
-                         set state = 'requested', attempts = 0, next_attempt_at = clock_timestamp(),
-                             retried_at = clock_timestamp(), updated_at = clock_timestamp()
-                         where refund_no = $1 and state = 'needs_person' and refund_no like 'overdue-%'";
-            client.execute(retry, &[&refund_no]).await
-        });
-        Ok(retried.await? == 1)
+        let retry = "update refunds
+                     set state = 'requested', attempts = 0, next_attempt_at = clock_timestamp(),
+                         retried_at = clock_timestamp(), updated_at = clock_timestamp()
+                     where refund_no = $1 and state = 'needs_person' and refund_no like 'overdue-%'";
+        Ok(self.client.execute(retry, &[&refund_no]).await? == 1)
     }
 
     /// Requests all refunds again at once that needed a person or wait for their next attempt, as after the merchant
     /// has deposited money at the gateway. Returns their number.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn retry_all(&self) -> Result<u64, StoreError> {
-        let retried = self.client.within(is_connection_error, async |client| {
-            let retry = "update refunds
-                         set state = 'requested', next_attempt_at = clock_timestamp(), updated_at = clock_timestamp(),
-                             attempts = case state when 'requested' then attempts else 0 end,
-                             retried_at = case state when 'requested' then retried_at else clock_timestamp() end
-                         where state in ('needs_person', 'requested') and refund_no like 'overdue-%'";
-            client.execute(retry, &[]).await
-        });
-        Ok(retried.await?)
+        let retry = "update refunds
+                     set state = 'requested', next_attempt_at = clock_timestamp(), updated_at = clock_timestamp(),
+                         attempts = case state when 'requested' then attempts else 0 end,
+                         retried_at = case state when 'requested' then retried_at else clock_timestamp() end
+                     where state in ('needs_person', 'requested') and refund_no like 'overdue-%'";
+        Ok(self.client.replanning().execute(retry, &[]).await?)
     }
 
     /// Marks a refund that needed a person as resolved, and stores the note. Returns false if no refund with this
     /// number needs a person.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn resolve(&self, refund_no: &str, note: &str) -> Result<bool, StoreError> {
-        let resolved = self.client.within(is_connection_error, async |client| {
-            let resolve = "update refunds
-                           set state = 'succeeded', succeeded_at = clock_timestamp(), updated_at = clock_timestamp(),
-                               problem = concat_ws('; ', problem, 'resolved by hand: ' || $2)
-                           where refund_no = $1 and state = 'needs_person'";
-            client.execute(resolve, &[&refund_no, &note]).await
-        });
-        Ok(resolved.await? == 1)
+        let resolve = "update refunds
+                       set state = 'succeeded', succeeded_at = clock_timestamp(), updated_at = clock_timestamp(),
+                           problem = concat_ws('; ', problem, 'resolved by hand: ' || $2)
+                       where refund_no = $1 and state = 'needs_person'";
+        Ok(self.client.execute(resolve, &[&refund_no, &note]).await? == 1)
     }
 }
 

@@ -3,7 +3,6 @@ use order::OrderId;
 
 use crate::StoreError;
 use crate::orders::registered_order_location;
-use crate::sql::is_connection_error;
 
 /// Trades at gateways, by which notifications find their orders.
 #[derive(Clone)]
@@ -20,25 +19,16 @@ impl Trades {
 
     /// Returns the orders of a trade number: none, one or, if one payment is for several orders, two of them. Without a
     /// recorded payment, the order with this ID is returned, unless it is remote: then the shop's service decides.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn orders_of(&self, gateway: &str, trade_no: &str) -> Result<Vec<OrderId>, StoreError> {
-        let rows = self.client.within(is_connection_error, async |client| {
-            let find = client
-                .prepare_cached(
-                    "with named as (select order_id as id from payments where trade_no = $1 and gateway = $2 limit 2)
-                     select id from named
-                     union all
-                     select id from orders
-                     where id = $1 and not exists (select from named)
-                       and not exists (select from order_book where is_elsewhere)",
-                )
-                .await?;
-            client.query(&find, &[&trade_no, &gateway]).await
-        });
+        let find = "with named as (select order_id as id from payments where trade_no = $1 and gateway = $2 limit 2)
+                 select id from named
+                 union all
+                 select id from orders
+                 where id = $1 and not exists (select from named)
+                   and not exists (select from order_book where is_elsewhere)";
+        let rows = self.client.query(find, &[&trade_no, &gateway]).await?;
         let mut orders = Vec::new();
-        for row in rows.await? {
+        for row in rows {
             orders.extend(OrderId::new(row.try_get("id")?).ok());
         }
         Ok(orders)
@@ -46,9 +36,6 @@ impl Trades {
 
     /// Returns true if orders are in a service of the shop. The database then gets a row for an order when it is due,
     /// perhaps long after it was paid.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn orders_are_remote(&self) -> Result<bool, StoreError> {
         Ok(registered_order_location(&self.client).await?.is_some_and(|location| location.is_remote()))
     }

@@ -8,7 +8,6 @@ use tokio_postgres::Row;
 use tokio_postgres::types::ToSql;
 
 use crate::StoreError;
-use crate::sql::{is_connection_error, query_value};
 
 /// Recorded actions of a database.
 #[derive(Clone)]
@@ -116,9 +115,6 @@ impl OperatorActions {
     }
 
     /// Records that an action was refused.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the action cannot be recorded.
     pub async fn refused(&self, action: &NewAction, reason: &str) -> Result<(), StoreError> {
         self.insert(action, "refused", Some(reason)).await.map(drop)
     }
@@ -128,55 +124,36 @@ impl OperatorActions {
         let NewAction { operator, role, address, action, subject, note, before, total } = action;
         let values: [&(dyn ToSql + Sync); 10] =
             [operator, role, address, action, subject, note, before, total, &state, &after];
-        let row = self.client.within(is_connection_error, async |client| {
-            let insert = "insert into operator_actions (operator, role, address, action, subject, note, before, total, state, after)
-                          values ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)
-                          on conflict (action) where state = 'begun' and action in ('doctor.run', 'audit.run') do nothing
-                          returning id";
-            client.query_opt(insert, &values).await
-        });
-        Ok(row.await?.map(|row| row.try_get(0)).transpose()?)
+        let insert =
+            "insert into operator_actions (operator, role, address, action, subject, note, before, total, state, after)
+                      values ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)
+                      on conflict (action) where state = 'begun' and action in ('doctor.run', 'audit.run') do nothing
+                      returning id";
+        let row = self.client.query(insert, &values).await?.pop();
+        Ok(row.map(|row| row.try_get(0)).transpose()?)
     }
 
     /// Records the number of processed subjects.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the number cannot be recorded.
     pub async fn progress(&self, id: i64, handled: i64) -> Result<(), StoreError> {
-        let updated = self.client.within(is_connection_error, async |client| {
-            let update = "update operator_actions set handled = $2, changed_at = clock_timestamp() where id = $1 and state = 'begun'";
-            client.execute(update, &[&id, &handled]).await
-        });
-        updated.await?;
+        let update = "update operator_actions set handled = $2, changed_at = clock_timestamp() where id = $1 and state = 'begun'";
+        self.client.execute(update, &[&id, &handled]).await?;
         Ok(())
     }
 
     /// Records the result of an action, with the state of its subject or the reason for the failure.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the result cannot be recorded.
     pub async fn end(&self, id: i64, end: ActionEnd, after: &str, handled: i64) -> Result<(), StoreError> {
         let state = if end == ActionEnd::Done { "done" } else { "failed" };
-        let updated = self.client.within(is_connection_error, async |client| {
-            let update = "update operator_actions set state = $2, after = $3, handled = $4, changed_at = clock_timestamp() where id = $1";
-            client.execute(update, &[&id, &state, &after, &handled]).await
-        });
-        updated.await?;
+        let update = "update operator_actions set state = $2, after = $3, handled = $4, changed_at = clock_timestamp() where id = $1";
+        self.client.execute(update, &[&id, &state, &after, &handled]).await?;
         Ok(())
     }
 
     /// Returns actions with an ID below `before`, the newest first.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn page(&self, before: i64, count_max: i64) -> Result<Vec<ActionRow>, StoreError> {
         self.rows("where id < $1 order by id desc limit $2", &[&before, &count_max]).await
     }
 
     /// Returns the last actions about a subject, the oldest first.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn about(&self, subject: &str, count_max: i64) -> Result<Vec<ActionRow>, StoreError> {
         let mut rows = self.rows("where subject = $1 order by id desc limit $2", &[&subject, &count_max]).await?;
         rows.reverse();
@@ -184,25 +161,16 @@ impl OperatorActions {
     }
 
     /// Returns an action.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn get(&self, id: i64) -> Result<Option<ActionRow>, StoreError> {
         Ok(self.rows("where id = $1", &[&id]).await?.pop())
     }
 
     /// Returns actions that have begun and not ended, the newest first.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn under_way(&self, count_max: i64) -> Result<Vec<ActionRow>, StoreError> {
         self.rows("where state = 'begun' order by id desc limit $1", &[&count_max]).await
     }
 
     /// Deletes old actions and returns their number. Marks actions as failed that have been abandoned for a day.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be changed.
     pub async fn tidy(&self) -> Result<i64, StoreError> {
         self.fail_abandoned(None, ABANDONED_SHOWN_FOR).await?;
         // The oldest actions have the lowest IDs, so it suffices to check the first thousand.
@@ -214,28 +182,23 @@ impl OperatorActions {
                  returning 1)
              select count(*) from deleted"
         );
-        query_value(&self.client, &delete, &[]).await
+        Ok(self.client.query_value(&delete, &[]).await?)
     }
 
     /// Marks actions as failed that had no update for this time. `None` stands for all actions.
     async fn fail_abandoned(&self, action: Option<&str>, silent_for: Duration) -> Result<(), StoreError> {
         let seconds = silent_for.as_secs_f64();
-        let ended = self.client.within(is_connection_error, async |client| {
-            let end = "update operator_actions set state = 'failed', after = $3, changed_at = clock_timestamp()
-                       where state = 'begun' and ($1::text is null or action = $1)
-                         and changed_at < statement_timestamp() - $2 * interval '1 second'";
-            client.execute(end, &[&action, &seconds, &END_UNKNOWN]).await
-        });
-        ended.await?;
+        let end = "update operator_actions set state = 'failed', after = $3, changed_at = clock_timestamp()
+                   where state = 'begun' and ($1::text is null or action = $1)
+                     and changed_at < statement_timestamp() - $2 * interval '1 second'";
+        self.client.execute(end, &[&action, &seconds, &END_UNKNOWN]).await?;
         Ok(())
     }
 
     async fn rows(&self, condition: &str, values: &[&(dyn ToSql + Sync)]) -> Result<Vec<ActionRow>, StoreError> {
-        let rows = self.client.within(is_connection_error, async |client| {
-            let statement = format!("select {COLUMNS} from operator_actions {condition}");
-            client.query(&client.prepare_cached(&statement).await?, values).await
-        });
-        rows.await?.iter().map(action_row).collect()
+        let statement = format!("select {COLUMNS} from operator_actions {condition}");
+        let rows = self.client.query(&statement, values).await?;
+        rows.iter().map(action_row).collect()
     }
 }
 

@@ -3,7 +3,6 @@
 use database::Client;
 use time::OffsetDateTime;
 
-use crate::sql::is_connection_error;
 use crate::{StoreError, has_sweep_leader};
 
 /// Count with a maximum.
@@ -107,15 +106,9 @@ impl Count {
 }
 
 /// Returns the current state.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn overview(client: &Client) -> Result<Overview, StoreError> {
     let bound = i64::try_from(COUNT_MAX + 1).unwrap_or(i64::MAX);
-    let row = client.within(is_connection_error, async |client| {
-        client.query_one(&client.prepare_cached(OVERVIEW).await?, &[&bound]).await
-    });
-    let row = row.await?;
+    let row = client.query_one(OVERVIEW, &[&bound]).await?;
     let count = |name: &str| -> Result<Count, StoreError> {
         Ok(Count::of(row.try_get::<_, i64>(format!("{name}_count").as_str())?))
     };
@@ -139,16 +132,10 @@ pub async fn overview(client: &Client) -> Result<Overview, StoreError> {
 
 /// Returns the numbers of timeouts and of event rows about an order among the oldest [`COUNT_MAX`] rows of the outbox.
 /// A row with several events counts only for its first order.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn waiting_in_outbox(client: &Client, id: &str) -> Result<(i64, i64), StoreError> {
     let bound = i64::try_from(COUNT_MAX).unwrap_or(i64::MAX);
-    let row = client.within(is_connection_error, async |client| {
-        let waiting = "select count(*) filter (where event is null), count(*) filter (where event is not null)
-                       from (select order_id, event from outbox order by id limit $2) oldest where order_id = $1";
-        client.query_one(&client.prepare_cached(waiting).await?, &[&id, &bound]).await
-    });
-    let row = row.await?;
+    let waiting = "select count(*) filter (where event is null), count(*) filter (where event is not null)
+                   from (select order_id, event from outbox order by id limit $2) oldest where order_id = $1";
+    let row = client.query_one(waiting, &[&id, &bound]).await?;
     Ok((row.try_get(0)?, row.try_get(1)?))
 }

@@ -10,7 +10,6 @@ use time::OffsetDateTime;
 use tokio_postgres::Row;
 use tokio_postgres::types::ToSql;
 
-use crate::sql::is_connection_error;
 use crate::{CircuitState, CircuitTarget, Lateness, StoreError};
 
 /// Processes that use a database.
@@ -143,66 +142,41 @@ impl Processes {
             &rescued,
             &beat.is_first,
         ];
-        let rows = self.client.within(is_connection_error, async |client| {
-            let statement = client.prepare_cached(include_str!("record_heartbeat.sql")).await?;
-            client.query(&statement, &values).await
-        });
-        rows.await?.iter().filter_map(|row| probe(row).transpose()).collect()
+        let rows = self.client.query(include_str!("record_heartbeat.sql"), &values).await?;
+        rows.iter().filter_map(|row| probe(row).transpose()).collect()
     }
 
     /// Removes a process that has stopped. Returns true if it had a row.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be changed.
     pub async fn remove(&self, id: &str) -> Result<bool, StoreError> {
-        let deleted = self.client.within(is_connection_error, async |client| {
-            client.execute("delete from processes where id::text = $1", &[&id]).await
-        });
-        Ok(deleted.await? > 0)
+        Ok(self.client.execute("delete from processes where id::text = $1", &[&id]).await? > 0)
     }
 
     /// Removes a silent process, so that it is not reported as missing. Returns true if there is one with this
     /// ID.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be changed.
     pub async fn remove_silent(&self, id: &str) -> Result<bool, StoreError> {
         let silent_s = SILENT_AFTER.as_secs_f64();
-        let deleted = self.client.within(is_connection_error, async |client| {
-            let delete =
-                "delete from processes where id::text = $1 and seen_at < clock_timestamp() - $2 * interval '1 second'";
-            client.execute(delete, &[&id, &silent_s]).await
-        });
-        Ok(deleted.await? > 0)
+        let delete =
+            "delete from processes where id::text = $1 and seen_at < clock_timestamp() - $2 * interval '1 second'";
+        Ok(self.client.execute(delete, &[&id, &silent_s]).await? > 0)
     }
 
     /// Returns the processes that sent a heartbeat in the last hour, sorted by roles.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn all(&self) -> Result<Vec<ProcessRow>, StoreError> {
-        let rows = self.client.within(is_connection_error, async |client| {
-            let all = format!("select {COLUMNS} from processes order by roles, host, started_at, id limit 1000");
-            client.query(&client.prepare_cached(&all).await?, &[]).await
-        });
-        rows.await?.iter().map(process).collect()
+        let all = format!("select {COLUMNS} from processes order by roles, host, started_at, id limit 1000");
+        let rows = self.client.query(&all, &[]).await?;
+        rows.iter().map(process).collect()
     }
 
     /// Returns the totals of the last `minutes` minutes and the current one, the oldest first, starting at `since` if
     /// that is later. Minutes without work are left out. The totals of past minutes do not change.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn minutes(&self, minutes: u32, since: Option<OffsetDateTime>) -> Result<Vec<MinuteTotals>, StoreError> {
         let minutes = f64::from(minutes);
         let since = since.unwrap_or(OffsetDateTime::UNIX_EPOCH);
-        let rows = self.client.within(is_connection_error, async |client| {
-            let each = "select minute, late, late_max_ms, fired from process_minutes
-                        where minute >= greatest(date_trunc('minute', clock_timestamp()) - $1 * interval '1 minute', $2) order by minute";
-            client.query(&client.prepare_cached(each).await?, &[&minutes, &since]).await
-        });
+        let each = "select minute, late, late_max_ms, fired from process_minutes
+                    where minute >= greatest(date_trunc('minute', clock_timestamp()) - $1 * interval '1 minute', $2) order by minute";
+        let rows = self.client.query(each, &[&minutes, &since]).await?;
         let mut found: Vec<MinuteTotals> = Vec::new();
-        for row in &rows.await? {
+        for row in &rows {
             let at: OffsetDateTime = row.try_get("minute")?;
             let lateness = lateness(row.try_get("late")?, row.try_get("late_max_ms")?);
             let fired = unsigned(row.try_get("fired")?);
@@ -219,39 +193,25 @@ impl Processes {
 
     /// Returns the number of orders and timers that the sweep settled in each hour of the last day, the newest first.
     /// Hours without any are left out.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn rescued_by_hour(&self) -> Result<Vec<(OffsetDateTime, u64)>, StoreError> {
-        let rows = self.client.within(is_connection_error, async |client| {
-            let hours = "select date_trunc('hour', minute) as hour, sum(rescued)::bigint as rescued from process_minutes
-                         where rescued > 0 and minute > statement_timestamp() - interval '1 day' group by 1 order by 1 desc";
-            client.query(&client.prepare_cached(hours).await?, &[]).await
-        });
+        let hours = "select date_trunc('hour', minute) as hour, sum(rescued)::bigint as rescued from process_minutes
+                     where rescued > 0 and minute > statement_timestamp() - interval '1 day' group by 1 order by 1 desc";
+        let rows = self.client.query(hours, &[]).await?;
         let hour = |row: &Row| Ok((row.try_get("hour")?, unsigned(row.try_get("rescued")?)));
-        rows.await?.iter().map(hour).collect()
+        rows.iter().map(hour).collect()
     }
 
     /// Requests that every process calls a gateway or endpoint at once, even if its circuit breaker is open.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be changed.
     pub async fn request_probe(&self, target: CircuitTarget, name: &str, by: &str) -> Result<(), StoreError> {
-        let requested = self.client.within(is_connection_error, async |client| {
-            let request = "insert into probes (kind, name, requested_by) values ($1, $2, $3)
-                           on conflict (kind, name) do update set requested_at = clock_timestamp(), requested_by = excluded.requested_by";
-            client.execute(request, &[&target.as_str(), &name, &by]).await
-        });
-        requested.await?;
+        let request = "insert into probes (kind, name, requested_by) values ($1, $2, $3)
+                       on conflict (kind, name) do update set requested_at = clock_timestamp(), requested_by = excluded.requested_by";
+        self.client.execute(request, &[&target.as_str(), &name, &by]).await?;
         Ok(())
     }
 
     /// Deletes old rows.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be changed.
     pub async fn tidy(&self) -> Result<(), StoreError> {
-        let tidied = self.client.within(is_connection_error, async |client| {
+        let tidied = self.client.within(async |client| {
             let delete = format!(
                 "delete from processes where seen_at < statement_timestamp() - interval '{RETENTION}';
                  delete from process_minutes where minute < statement_timestamp() - interval '{MINUTES_RETENTION}'"

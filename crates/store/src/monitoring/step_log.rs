@@ -16,7 +16,6 @@ use tokio_postgres::Row;
 use tokio_util::sync::CancellationToken;
 
 use crate::StoreError;
-use crate::sql::is_connection_error;
 
 /// Log of steps. Clones share the same log. Without a [`StepLogWriter`], steps are dropped.
 #[derive(Clone, Default)]
@@ -206,7 +205,7 @@ impl StepLogWriter {
         let texts = |text: fn(&Step) -> &str| steps.iter().map(text).collect::<Vec<&str>>();
         let (subjects, names) = (texts(|step| &step.subject), texts(|step| step.step.as_str()));
         let (actors, details) = (texts(|step| &step.actor), texts(|step| &step.detail));
-        let written = self.client.within(is_connection_error, async |client| {
+        let written = self.client.within(async |client| {
             // now() is the time at which the statement arrived, even if it then waits for a lock.
             let insert = "insert into order_trail (subject, step, actor, detail, at)
                           select subject, step, actor, detail, now() - age * interval '1 second'
@@ -222,14 +221,9 @@ impl StepLogWriter {
 }
 
 /// Returns the last `count_max` steps of an order or timer, the oldest first.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn order_steps(client: &Client, subject: &str, count_max: i64) -> Result<Vec<OrderStepRow>, StoreError> {
-    let rows = client.within(is_connection_error, async |client| {
-        let newest = "select at, step, actor, detail from order_trail where subject = $1 order by id desc limit $2";
-        client.query(&client.prepare_cached(newest).await?, &[&subject, &count_max]).await
-    });
+    let newest = "select at, step, actor, detail from order_trail where subject = $1 order by id desc limit $2";
+    let rows = client.query(newest, &[&subject, &count_max]).await?;
     let step = |row: &Row| {
         Ok(OrderStepRow {
             at: row.try_get("at")?,
@@ -238,17 +232,14 @@ pub async fn order_steps(client: &Client, subject: &str, count_max: i64) -> Resu
             detail: row.try_get("detail")?,
         })
     };
-    let mut steps = rows.await?.iter().map(step).collect::<Result<Vec<_>, tokio_postgres::Error>>()?;
+    let mut steps = rows.iter().map(step).collect::<Result<Vec<_>, tokio_postgres::Error>>()?;
     steps.sort_by_key(|step| step.at);
     Ok(steps)
 }
 
 /// Deletes some of the old steps. Returns true if there may be more.
-///
-/// # Errors
-/// [`StoreError`] if the steps cannot be deleted.
 pub async fn delete_old_steps(client: &Client) -> Result<bool, StoreError> {
-    let deleted = client.within(is_connection_error, async |client| {
+    let deleted = client.within(async |client| {
         // The query uses the time of the statement, because PostgreSQL cannot search an index by clock_timestamp(),
         // which may differ per row.
         let newest = format!(

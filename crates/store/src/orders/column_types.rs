@@ -3,7 +3,6 @@
 use database::Client;
 
 use crate::StoreError;
-use crate::sql::is_connection_error;
 
 /// Type that a column must have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -50,13 +49,8 @@ struct Column {
 
 /// Returns a sentence for each column of `orders`, `order_items` and `inventory` that is missing or has an unsuitable
 /// type, with the type that it must have.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn unfit_columns(client: &Client) -> Result<Vec<String>, StoreError> {
-    let rows = client
-        .within(is_connection_error, async |client| client.query(include_str!("column_types.sql"), &[]).await)
-        .await?;
+    let rows = client.within(async |client| client.query(include_str!("column_types.sql"), &[]).await).await?;
     let mut found = std::collections::HashMap::new();
     for row in rows {
         let column =

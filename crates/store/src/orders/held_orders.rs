@@ -5,43 +5,31 @@
 use database::Client;
 
 use crate::StoreError;
-use crate::sql::{is_connection_error, query_value};
 
 /// Releases the held orders to the sweep, which closes them, and returns their number. `with_stock` means that their
 /// stock was reserved in this database and becomes available again.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried, or rejects the change.
 pub async fn close_held_orders(client: &Client, with_stock: bool) -> Result<i64, StoreError> {
-    query_value(client, "select overdue_close_held($1)", &[&with_stock]).await
+    Ok(client.query_value("select overdue_close_held($1)", &[&with_stock]).await?)
 }
 
 /// Lets the search take in orders in tables of the shop that were overdue before it first ran, and returns their number.
 /// Returns `None`, and changes nothing, if the tables have not been read yet.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried, or rejects the change.
 pub async fn close_held_shop_orders(client: &Client) -> Result<Option<i64>, StoreError> {
     let is_read: bool =
-        query_value(client, "select exists (select from order_book where old_orders is not null)", &[]).await?;
+        client.query_value("select exists (select from order_book where old_orders is not null)", &[]).await?;
     if !is_read {
         return Ok(None);
     }
     let known = close_held_orders(client, true).await?;
-    let rows = client.within(is_connection_error, async |client| {
-        let release = "update order_book set old_before = null, old_orders = 0
-                       from (select old_orders as count from order_book where old_before is not null) before
-                       returning count";
-        client.query(release, &[]).await
-    });
-    Ok(Some(known + rows.await?.first().map_or(Ok(0), |row| row.try_get(0))?))
+    let release = "update order_book set old_before = null, old_orders = 0
+                   from (select old_orders as count from order_book where old_before is not null) before
+                   returning count";
+    let rows = client.query(release, &[]).await?;
+    Ok(Some(known + rows.first().map_or(Ok(0), |row| row.try_get(0))?))
 }
 
 /// Returns the number of orders that the switch from watching has held, or 0 if they have been released.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn held_at_switch(client: &Client) -> Result<i64, StoreError> {
     let count = "select coalesce((select held from watch_mode, order_book where held_before is not null), 0)";
-    query_value(client, count, &[]).await
+    Ok(client.query_value(count, &[]).await?)
 }

@@ -9,9 +9,6 @@ const LOAD_MAX: usize = 256;
 
 /// Loads orders that no message has named. A call that fails is repeated in halves, and an order that fails alone is
 /// left out.
-///
-/// # Errors
-/// [`StoreError`] if the store cannot be used for any order.
 pub async fn load_apart(
     store: &dyn OrderStore,
     ids: &[OrderId],

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use database::Client;
 
-use crate::sql::{DatabaseClock, is_connection_error, query_value};
+use crate::sql::DatabaseClock;
 use crate::{Mode, StoreError};
 
 /// Location of the orders.
@@ -65,7 +65,8 @@ impl OrderLocation {
 /// # Errors
 /// [`StoreError`] if the database cannot be queried, or if this user does not own the functions.
 pub async fn set_function_search_paths(client: &Client) -> Result<(), StoreError> {
-    query_value::<i64>(client, "select overdue_find_tables()", &[]).await.map(drop)
+    client.execute("select overdue_find_tables()", &[]).await?;
+    Ok(())
 }
 
 /// Time limit of the first start, which may have to read all orders.
@@ -92,7 +93,7 @@ pub async fn register_order_location(
         // By a wrong clock, orders would be held that are not overdue.
         DatabaseClock::default().query(client).await?;
     }
-    let registered = client.within(is_connection_error, async |client| {
+    let registered = client.within(async |client| {
         let transaction = client.transaction().await?;
         transaction.batch_execute("set local statement_timeout = 0").await?;
         // During a watch all orders are held, and the switch to closing takes the place of the first start.
@@ -115,9 +116,6 @@ pub async fn register_order_location(
 }
 
 /// Returns the conflict between this location and the registered one, if any. Changes nothing.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn order_location_conflict(
     client: &Client,
     location: OrderLocation,
@@ -127,14 +125,9 @@ pub async fn order_location_conflict(
 }
 
 /// Returns the registered location, or `None` before the first start.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn registered_order_location(client: &Client) -> Result<Option<OrderLocation>, StoreError> {
-    let rows = client.within(is_connection_error, async |client| {
-        client.query(&client.prepare_cached("select is_elsewhere, place from order_book").await?, &[]).await
-    });
-    let Some(row) = rows.await?.into_iter().next() else { return Ok(None) };
+    let rows = client.query("select is_elsewhere, place from order_book", &[]).await?;
+    let Some(row) = rows.into_iter().next() else { return Ok(None) };
     Ok(Some(match (row.try_get("is_elsewhere")?, row.try_get("place")?) {
         (false, _) => OrderLocation::Database,
         (true, Some(table)) => OrderLocation::ShopTables(table),
@@ -155,17 +148,14 @@ pub enum LocationReset {
 /// Deletes the registered location, so that the next process that starts registers its own. While orders are pending,
 /// this is done only for remote orders and only if `cancel` is set: their rows are then cancelled, so that no process
 /// takes them for orders. A watch forgets the orders that it has seen.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn reset_order_location(client: &Client, cancel: bool) -> Result<LocationReset, StoreError> {
     let location = registered_order_location(client).await?.unwrap_or(OrderLocation::Database);
-    let pending = query_value(client, "select count(*) from orders where status = 'pending'", &[]).await?;
+    let pending = client.query_value("select count(*) from orders where status = 'pending'", &[]).await?;
     if pending > 0 && !(cancel && location.is_remote()) {
         return Ok(LocationReset::Pending(pending, location));
     }
     let is_watching = Mode::of(client).await? == Mode::Watching;
-    let cancelled = client.within(is_connection_error, async |client| {
+    let cancelled = client.within(async |client| {
         let transaction = client.transaction().await?;
         transaction.execute("delete from order_book", &[]).await?;
         if is_watching {

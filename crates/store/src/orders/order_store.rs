@@ -32,16 +32,10 @@ use crate::StoreError;
 pub trait OrderStore: Send + Sync {
     /// Loads orders. `gateway` is where an order without a known payment is paid; `None` stands for the default gateway
     /// of the store.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the orders cannot be loaded.
     async fn load(&self, ids: &[OrderId], gateway: Option<&str>) -> StoreResult<LoadedOrder>;
 
     /// Closes orders that are still pending and as they were loaded, with everything that belongs to a close: stock,
     /// log and event. `requests` has each ID once. `trace` is the trace of the closes.
-    ///
-    /// # Errors
-    /// [`StoreError`] if no order was closed, or if the result is unknown.
     async fn settle(
         &self,
         requests: &[CloseRequest],
@@ -56,9 +50,6 @@ pub trait OrderStore: Send + Sync {
 
     /// Closes those of these orders that are pending past their deadline and have no payment, without loading them
     /// before. The others have no result. `ids` has each ID once.
-    ///
-    /// # Errors
-    /// As [`OrderStore::settle`].
     async fn close_due(&self, ids: &[OrderId], by: &Actor, trace: Option<&TraceParent>) -> StoreResult<ClosedOrder> {
         let _ = (ids, by, trace);
         Err(StoreError::Refused("this order store closes only orders that were loaded".to_owned()))
@@ -66,30 +57,18 @@ pub trait OrderStore: Send + Sync {
 
     /// Records payments. A pending order becomes paid, and its stock is sold. If the order has ended before, the
     /// payment is refunded, unless it revives the order. `payments` has each ID once.
-    ///
-    /// # Errors
-    /// [`StoreError`] if nothing was recorded, or if the result is unknown.
     async fn pay(&self, payments: &[Payment], by: &Actor, trace: Option<&TraceParent>) -> StoreResult<PaymentOutcome>;
 
     /// Records what gateways have reported about trades that are not paid. A trade that is recorded as paid stays paid.
     /// `notes` has each trade once.
-    ///
-    /// # Errors
-    /// [`StoreError`] if nothing was recorded, or if the result is unknown.
     async fn record_trade_notes(&self, notes: &[TradeNote]) -> Result<(), StoreError>;
 
     /// Records money that a gateway has received and that cannot be credited, so that a person finds it among the
     /// refunds. The same money is recorded once.
-    ///
-    /// # Errors
-    /// [`StoreError`] if nothing was recorded, or if the result is unknown.
     async fn record_unmatched_payments(&self, payments: &[UnmatchedPayment]) -> Result<(), StoreError>;
 
     /// Records why orders could not be settled. Only the watch needs that: otherwise their messages are retried or
     /// parked.
-    ///
-    /// # Errors
-    /// [`StoreError`] if nothing was recorded, or if the result is unknown.
     async fn record_obstacles(&self, obstacles: &[Obstacle]) -> Result<(), StoreError> {
         let _ = obstacles;
         Ok(())
@@ -97,9 +76,6 @@ pub trait OrderStore: Send + Sync {
 
     /// Returns true if this payment already pays its order or is refunded. For a remote order, returns true if the shop
     /// has recorded the payment; a later refund is the shop's own business.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the payment cannot be queried.
     async fn is_payment_recorded(&self, payment: &Payment) -> Result<bool, StoreError> {
         let _ = payment;
         Ok(false)
@@ -107,9 +83,6 @@ pub trait OrderStore: Send + Sync {
 
     /// Returns true if the shop has marked this order as paid since Overdue closed it. Its payment is then not refunded
     /// without a person.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the order cannot be loaded.
     async fn is_paid_after_close(&self, id: &OrderId) -> Result<bool, StoreError> {
         let _ = id;
         Ok(false)
@@ -127,9 +100,6 @@ pub trait OrderStore: Send + Sync {
 
     /// Returns those of these orders whose deadline was in the past when it was set: it was moved there, or the order
     /// was created or opened again with it. If the sweep finds such an order past its deadline, no message was lost.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the orders cannot be queried.
     async fn backdated(&self, ids: &[OrderId]) -> Result<HashSet<OrderId>, StoreError> {
         let _ = ids;
         Ok(HashSet::new())
@@ -137,9 +107,6 @@ pub trait OrderStore: Send + Sync {
 
     /// Returns timeouts to the outbox that left their lanes early, because the lanes do not keep them. Returns the
     /// store's time, or `None` if this store has no outbox; the timeouts are then handled as they are.
-    ///
-    /// # Errors
-    /// [`StoreError`] if no timeout was returned, or if the result is unknown.
     async fn return_to_outbox(&self, timeouts: &[EarlyTimeout]) -> Result<Option<ServerTime>, StoreError> {
         let _ = timeouts;
         Ok(None)
@@ -147,9 +114,6 @@ pub trait OrderStore: Send + Sync {
 
     /// Returns orders that have ended and have an open payment that is due for a query at its gateway, and puts off the
     /// next query, each time further.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the orders cannot be queried.
     async fn ended_with_open_payments(&self, orders_max: usize) -> Result<Vec<OrderId>, StoreError> {
         let _ = orders_max;
         Ok(Vec::new())
@@ -157,9 +121,6 @@ pub trait OrderStore: Send + Sync {
 
     /// Returns a page of orders that are pending past their deadline, or `None` if this store cannot list them; there is
     /// no sweep then.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the orders cannot be queried.
     async fn overdue(&self, page: &PageRequest) -> Result<Option<OverduePage>, StoreError> {
         let _ = page;
         Ok(None)

@@ -10,7 +10,7 @@ use time::OffsetDateTime;
 use tokio_postgres::Row;
 
 use crate::StoreError;
-use crate::sql::{DatabaseClock, query_rows, query_value};
+use crate::sql::DatabaseClock;
 
 /// Run through all tables with records of orders, one page at a time.
 pub struct Pruning {
@@ -84,7 +84,7 @@ impl Pruning {
     pub async fn begin(client: &Client, keep: Duration, is_dry_run: bool) -> Result<Self, StoreError> {
         let ended_before = DatabaseClock::default().query(client).await?.now() - keep;
         let (mut parts, mut rows) = (Vec::new(), BTreeMap::new());
-        for row in query_rows(client, PARTS, &[]).await?.iter().rev() {
+        for row in client.query(PARTS, &[]).await?.iter().rev() {
             parts.push(row.try_get("part")?);
             rows.insert(row.try_get("name")?, 0);
         }
@@ -94,12 +94,9 @@ impl Pruning {
 
     /// Handles the next page. Returns the number of its rows that were deleted or counted, or `None` at the end of the
     /// run. Deleting uses a tenth of the time, and waits while many orders are due.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the page cannot be handled.
     pub async fn next_page(&mut self) -> Result<Option<u64>, StoreError> {
         let Some(part) = self.parts.last().cloned() else { return Ok(None) };
-        while !self.is_dry_run && query_value(&self.client, IS_BUSY, &[]).await? {
+        while !self.is_dry_run && self.client.query_value(IS_BUSY, &[]).await? {
             tokio::time::sleep(PAUSE).await;
         }
         let (row, took) = self.prune(&part).await?;
@@ -135,11 +132,11 @@ impl Pruning {
             "select last, deleted::text, refused, refusal from overdue_prune($1::text::regclass, $2, $3, $4, $5)";
         loop {
             let (begun, before, rows) = (Instant::now(), self.report.ended_before, self.page_rows);
-            let page = query_rows(&self.client, prune, &[&part, &self.after, &before, &self.is_dry_run, &rows]).await;
+            let page = self.client.query(prune, &[&part, &self.after, &before, &self.is_dry_run, &rows]).await;
             let took = begun.elapsed();
             let is_quick = page.is_ok() && took < PAGE_TIME;
             self.page_rows = if is_quick { rows + rows / 4 + 1 } else { rows / 2 }.clamp(1, PAGE_ROWS_MAX);
-            match page {
+            match page.map_err(StoreError::from) {
                 Err(StoreError::Slow(_) | StoreError::Busy(_)) if rows > 1 => tokio::time::sleep(PAUSE).await,
                 page => return Ok((page?.swap_remove(0), took)),
             }
@@ -149,14 +146,11 @@ impl Pruning {
 
 /// Returns true if the database has at least this many settled orders, and none was deleted within a week. With a view
 /// in place of `orders`, those count that Overdue has settled.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn keeps_settled_orders(client: &Client, count: i64) -> Result<bool, StoreError> {
     let keeps = "select case
         when exists (select from order_policy where pruned_at > statement_timestamp() - interval '7 days') then false
         when (select relkind in ('r', 'p') from pg_class where oid = 'orders'::regclass)
             then (select count(*) from (select from orders where status <> 'pending' limit $1) settled) = $1
         else (select count(*) from (select from idempotency_keys limit $1) settled) = $1 end";
-    query_value(client, keeps, &[&count]).await
+    Ok(client.query_value(keeps, &[&count]).await?)
 }

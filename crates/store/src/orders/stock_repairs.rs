@@ -6,7 +6,6 @@ use std::time::Duration;
 use database::Client;
 
 use crate::StoreError;
-use crate::sql::{is_connection_error, query_value};
 
 /// Order that was paid after it had ended, when its stock was sold to others.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -18,14 +17,11 @@ pub struct MissingStock {
 }
 
 /// Reserves or sells the stock of orders that had ended and that the shop's own SQL has set to pending or paid.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn settle_reopened_stock(client: &Client) -> Result<(), StoreError> {
     // Checkouts that need the same stock wait for each call, so calls are short and leave time in between.
     const ORDERS_PER_CALL: i32 = 200;
     const PAUSE: Duration = Duration::from_millis(50);
-    while query_value::<i64>(client, "select overdue_settle_revived($1)", &[&ORDERS_PER_CALL]).await?
+    while client.query_value::<i64>("select overdue_settle_revived($1)", &[&ORDERS_PER_CALL]).await?
         >= ORDERS_PER_CALL.into()
     {
         tokio::time::sleep(PAUSE).await;
@@ -34,41 +30,27 @@ pub async fn settle_reopened_stock(client: &Client) -> Result<(), StoreError> {
 }
 
 /// Makes the reserved stock of deleted orders available again.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn return_freed_stock(client: &Client) -> Result<(), StoreError> {
-    query_value::<i64>(client, "select overdue_return_freed_stock()", &[]).await.map(drop)
+    client.execute("select overdue_return_freed_stock()", &[]).await?;
+    Ok(())
 }
 
 /// Deletes the marks of ended orders without reserved stock after a day.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn tidy_unreserved_orders(client: &Client) -> Result<(), StoreError> {
-    let tidied = client.within(is_connection_error, async |client| {
-        let tidy = "delete from unreserved_orders where order_id in (
-                        select u.order_id from unreserved_orders u
-                        where u.noted_at < clock_timestamp() - interval '1 day'
-                          and not exists (select from orders o where o.id = u.order_id and o.status = 'pending')
-                        limit 10000)";
-        client.execute(tidy, &[]).await
-    });
-    tidied.await?;
+    let tidy = "delete from unreserved_orders where order_id in (
+                    select u.order_id from unreserved_orders u
+                    where u.noted_at < clock_timestamp() - interval '1 day'
+                      and not exists (select from orders o where o.id = u.order_id and o.status = 'pending')
+                    limit 10000)";
+    client.replanning().execute(tidy, &[]).await?;
     Ok(())
 }
 
 /// Returns orders that were paid after they had ended and whose stock is missing.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn missing_stock(client: &Client) -> Result<Vec<MissingStock>, StoreError> {
-    let rows = client.within(is_connection_error, async |client| {
-        let missing =
-            "select order_id, string_agg(quantity || ' x ' || sku_id, ', ' order by sku_id) from missing_stock
-                       group by order_id order by min(noted_at) limit 100";
-        client.query(missing, &[]).await
-    });
+    let missing = "select order_id, string_agg(quantity || ' x ' || sku_id, ', ' order by sku_id) from missing_stock
+                   group by order_id order by min(noted_at) limit 100";
+    let rows = client.query(missing, &[]).await?;
     let missing = |row: &tokio_postgres::Row| Ok(MissingStock { order: row.try_get(0)?, items: row.try_get(1)? });
-    Ok(rows.await?.iter().map(missing).collect::<Result<_, tokio_postgres::Error>>()?)
+    Ok(rows.iter().map(missing).collect::<Result<_, tokio_postgres::Error>>()?)
 }

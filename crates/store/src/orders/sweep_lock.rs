@@ -8,7 +8,6 @@ use time::OffsetDateTime;
 use tokio::time::timeout;
 
 use crate::StoreError;
-use crate::sql::query_value;
 
 /// Lock that the leader of the sweep holds. It is an advisory lock of the database on a connection of its own. If that
 /// connection ends, another process can acquire the lock. Nobody leads whose clock differs from the database's: by a wrong
@@ -61,11 +60,8 @@ impl SweepLock {
 }
 
 /// Returns true if a process leads the sweep.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn has_sweep_leader(client: &Client) -> Result<bool, StoreError> {
-    query_value(client, &format!("select exists ({})", sweep_lock_holders()), &[]).await
+    Ok(client.query_value(&format!("select exists ({})", sweep_lock_holders()), &[]).await?)
 }
 
 /// Returns a query for the connections that hold the lock. `objsubid = 1` leaves out locks with two keys whose halves

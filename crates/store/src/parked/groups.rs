@@ -3,7 +3,6 @@ use tokio_postgres::Row;
 
 use super::ParkedTable;
 use crate::StoreError;
-use crate::sql::is_connection_error;
 
 /// Summary of the held messages with the same reason.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -24,31 +23,20 @@ pub struct ParkedGroup {
 
 impl ParkedTable {
     /// Returns the held messages by reason, the largest group first.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn groups(&self) -> Result<Vec<ParkedGroup>, StoreError> {
-        let rows = self.client.within(is_connection_error, async |client| {
-            let groups = "select reason, count(*) as messages, min(first_at) as first_at, max(last_at) as last_at,
-                              (array_agg(detail order by last_at desc))[1] as detail, max(id) as last_id
-                          from parked where state = 'held' group by reason order by messages desc, reason";
-            client.query(groups, &[]).await
-        });
-        rows.await?.iter().map(group).collect()
+        let groups = "select reason, count(*) as messages, min(first_at) as first_at, max(last_at) as last_at,
+                          (array_agg(detail order by last_at desc))[1] as detail, max(id) as last_id
+                      from parked where state = 'held' group by reason order by messages desc, reason";
+        let rows = self.client.replanning().query(groups, &[]).await?;
+        rows.iter().map(group).collect()
     }
 
     /// Returns the held messages by reason, by ascending reason. Groups are counted up to `count_max + 1`, which means
     /// "more than `count_max`". The times are those of the rows with the lowest and the highest ID.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn groups_up_to(&self, count_max: i64) -> Result<Vec<ParkedGroup>, StoreError> {
         let bound = count_max.saturating_add(1);
-        let rows = self.client.within(is_connection_error, async |client| {
-            let groups = client.prepare_cached(include_str!("group_counts.sql")).await?;
-            client.query(&groups, &[&bound]).await
-        });
-        rows.await?.iter().map(group).collect()
+        let rows = self.client.query(include_str!("group_counts.sql"), &[&bound]).await?;
+        rows.iter().map(group).collect()
     }
 }
 

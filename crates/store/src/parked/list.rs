@@ -7,7 +7,6 @@ use tokio_postgres::types::ToSql;
 use super::filter::{MATCHES, ParkedFilter, ParkedState, matching_page};
 use crate::StoreError;
 use crate::parked::{COLUMNS as ALL_COLUMNS, ParkedRow, ParkedTable, parked_row};
-use crate::sql::is_connection_error;
 
 /// Parked message without its bytes and headers.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -41,9 +40,6 @@ const COLUMNS: &str = "id, reason, detail, orders, times, first_at, last_at, sta
 impl ParkedTable {
     /// Returns up to `count_max` messages that match the filter and the state, by ascending ID. The range starts after
     /// its first ID and includes its last.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn page(
         &self,
         filter: &ParkedFilter,
@@ -55,24 +51,15 @@ impl ParkedTable {
     }
 
     /// Returns the number of messages that match the filter and the state, and the highest ID.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn count(&self, filter: &ParkedFilter, state: ParkedState) -> Result<(i64, i64), StoreError> {
         let (ages, state) = (filter.ages(), state.as_str());
-        let row = self.client.within(is_connection_error, async |client| {
-            let count = format!("select count(*), coalesce(max(id), 0) from parked where {MATCHES}");
-            client.query_one(&count, &filter.values(&ages, &state)).await
-        });
-        let row = row.await?;
+        let count = format!("select count(*), coalesce(max(id), 0) from parked where {MATCHES}");
+        let row = self.client.replanning().query_one(&count, &filter.values(&ages, &state)).await?;
         Ok((row.try_get(0)?, row.try_get(1)?))
     }
 
     /// Returns the number of messages up to the ID `until` that match the filter and the state. Counts up to
     /// `count_max`.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn count_up_to(
         &self,
         filter: &ParkedFilter,
@@ -81,7 +68,7 @@ impl ParkedTable {
         count_max: i64,
     ) -> Result<i64, StoreError> {
         let (ages, state) = (filter.ages(), state.as_str());
-        let row = self.client.within(is_connection_error, async |client| {
+        let row = self.client.within(async |client| {
             let count =
                 format!("select count(*) from (select from parked where {MATCHES} and id <= $10 limit $11) chosen");
             let mut values = filter.values(&ages, &state);
@@ -92,9 +79,6 @@ impl ParkedTable {
     }
 
     /// Returns the messages of [`ParkedTable::page`] without bytes and headers.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn entries(
         &self,
         filter: &ParkedFilter,
@@ -106,9 +90,6 @@ impl ParkedTable {
     }
 
     /// Returns the IDs of the messages of [`ParkedTable::page`].
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn ids(
         &self,
         filter: &ParkedFilter,
@@ -121,19 +102,14 @@ impl ParkedTable {
     }
 
     /// Returns the messages in any state that name an order or a timer, by ascending ID.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn of_order(&self, order: &str, count_max: i64) -> Result<Vec<ParkedEntry>, StoreError> {
-        let rows = self.client.within(is_connection_error, async |client| {
-            // Materialized, so that PostgreSQL uses the index of orders even if it expects many matches.
-            let of_order = format!(
-                "with of_order as materialized (select {COLUMNS} from parked where orders @> array[$1])
-                 select * from of_order order by id limit $2"
-            );
-            client.query(&client.prepare_cached(&of_order).await?, &[&order, &count_max]).await
-        });
-        rows.await?.iter().map(entry).collect()
+        // Materialized, so that PostgreSQL uses the index of orders even if it expects many matches.
+        let of_order = format!(
+            "with of_order as materialized (select {COLUMNS} from parked where orders @> array[$1])
+             select * from of_order order by id limit $2"
+        );
+        let rows = self.client.query(&of_order, &[&order, &count_max]).await?;
+        rows.iter().map(entry).collect()
     }
 
     /// Returns these columns of the messages that match the filter and the state, by ascending ID.
@@ -146,7 +122,7 @@ impl ParkedTable {
         count_max: i64,
     ) -> Result<Vec<Row>, StoreError> {
         let (ages, state) = (filter.ages(), state.as_str());
-        let rows = self.client.within(is_connection_error, async |client| {
+        let rows = self.client.within(async |client| {
             let page = format!("select {columns} from parked where {}", matching_page());
             let mut values = filter.values(&ages, &state);
             values.extend([&after as &(dyn ToSql + Sync), &until, &count_max]);

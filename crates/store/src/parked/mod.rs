@@ -22,7 +22,6 @@ pub use self::park_record::ParkRecord;
 use self::park_record::add_one;
 pub use self::requeue::RequeuedBatch;
 use crate::StoreError;
-use crate::sql::is_connection_error;
 
 /// Parked messages of a database.
 #[derive(Clone)]
@@ -74,9 +73,6 @@ impl ParkedTable {
     }
 
     /// Checks that the table exists and can be written to: adds an empty message and rolls back.
-    ///
-    /// # Errors
-    /// [`StoreError`] names the fault.
     pub async fn ready(&self) -> Result<(), StoreError> {
         let empty = ParkRecord {
             reason: String::new(),
@@ -90,7 +86,7 @@ impl ParkedTable {
             history: Vec::new(),
             at: OffsetDateTime::UNIX_EPOCH,
         };
-        let tried = self.client.within(is_connection_error, async |client| {
+        let tried = self.client.within(async |client| {
             let add = client.prepare_cached(include_str!("add_message.sql")).await?;
             let transaction = client.transaction().await?;
             add_one(&transaction, &add, &empty).await?;
@@ -103,11 +99,8 @@ impl ParkedTable {
     /// counter rises. The call may wait for a moment, because messages are added one after another, and the row of a
     /// message that is being requeued is locked until that has ended. Since no lower ID can appear later, an action on
     /// all messages up to an ID handles only those that the operator has seen.
-    ///
-    /// # Errors
-    /// [`StoreError`] if no message was added, or if the result is unknown.
     pub async fn add(&self, records: &[ParkRecord]) -> Result<(), StoreError> {
-        let added = self.client.within(is_connection_error, async |client| {
+        let added = self.client.within(async |client| {
             let add = client.prepare_cached(include_str!("add_message.sql")).await?;
             let transaction = client.transaction().await?;
             transaction.batch_execute(&format!("set local lock_timeout = '{LOCK_TIMEOUT}'; {WAIT_FOR_TURN}")).await?;
@@ -120,73 +113,49 @@ impl ParkedTable {
     }
 
     /// Returns a message in any state.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn get(&self, id: i64) -> Result<Option<ParkedRow>, StoreError> {
-        let row = self.client.within(is_connection_error, async |client| {
-            client.query_opt(&format!("select {COLUMNS} from parked where id = $1"), &[&id]).await
-        });
-        row.await?.as_ref().map(parked_row).transpose()
+        let row = self.client.query(&format!("select {COLUMNS} from parked where id = $1"), &[&id]).await?.pop();
+        row.as_ref().map(parked_row).transpose()
     }
 
     /// Moves messages from one state to another, and returns their number. `by` is the author of the change.
-    ///
-    /// # Errors
-    /// [`StoreError`] if no message was moved, or if the result is unknown.
     pub async fn change(
         &self,
         ids: &[i64],
         (from, to): (ParkedState, ParkedState),
         by: &str,
     ) -> Result<u64, StoreError> {
-        let changed = self.client.within(is_connection_error, async |client| {
-            // A message that was parked again after its drop has a new row, which stays. The old one is not restored
-            // then.
-            let change = "update parked p set state = $3,
-                              changed_at = case when $3 <> 'held' then clock_timestamp() end,
-                              changed_by = case when $3 <> 'held' then $4 end,
-                              note = case when $3 = 'held' then 'restored by ' || $4 end
-                          where id = any($1) and state = $2
-                            and ($3 <> 'held' or (
-                                not exists (select from parked h where h.state = 'held' and h.fingerprint = p.fingerprint)
-                                -- If the same message was dropped twice, the later row is restored.
-                                and not exists (
-                                    select from parked later
-                                    where later.id = any($1) and later.state = $2 and later.fingerprint = p.fingerprint and later.id > p.id)))";
-            client.execute(change, &[&ids, &from.as_str(), &to.as_str(), &by]).await
-        });
-        Ok(changed.await?)
+        // A message that was parked again after its drop has a new row, which stays. The old one is not restored
+        // then.
+        let change = "update parked p set state = $3,
+                          changed_at = case when $3 <> 'held' then clock_timestamp() end,
+                          changed_by = case when $3 <> 'held' then $4 end,
+                          note = case when $3 = 'held' then 'restored by ' || $4 end
+                      where id = any($1) and state = $2
+                        and ($3 <> 'held' or (
+                            not exists (select from parked h where h.state = 'held' and h.fingerprint = p.fingerprint)
+                            -- If the same message was dropped twice, the later row is restored.
+                            and not exists (
+                                select from parked later
+                                where later.id = any($1) and later.state = $2 and later.fingerprint = p.fingerprint and later.id > p.id)))";
+        Ok(self.client.replanning().execute(change, &[&ids, &from.as_str(), &to.as_str(), &by]).await?)
     }
 
     /// Drops messages that were parked because their orders could not be settled, if all of these orders have settled
     /// since. Checks up to `count_max` messages after the ID `after`. Returns the number of dropped messages and the ID
     /// with which to continue, or `None` after the last message.
-    ///
-    /// # Errors
-    /// [`StoreError`] if no message was dropped, or if the result is unknown.
     pub async fn clear_settled(&self, after: i64, count_max: i64) -> Result<(i64, Option<i64>), StoreError> {
         let reasons: Vec<&str> = ParkReason::codes_cleared_when_settled().collect();
-        let row = self.client.within(is_connection_error, async |client| {
-            let drop_settled = client.prepare_cached(include_str!("drop_settled.sql")).await?;
-            client.query_one(&drop_settled, &[&reasons, &after, &count_max]).await
-        });
-        let row = row.await?;
+        let row = self.client.query_one(include_str!("drop_settled.sql"), &[&reasons, &after, &count_max]).await?;
         let (checked, last): (i64, Option<i64>) = (row.try_get(0)?, row.try_get(1)?);
         Ok((row.try_get(2)?, last.filter(|_| checked == count_max)))
     }
 
     /// Deletes messages that were requeued or dropped longer than [`PARKED_RETENTION`] ago.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn tidy(&self) -> Result<u64, StoreError> {
         let seconds = PARKED_RETENTION.as_secs_f64();
-        let deleted = self.client.within(is_connection_error, async |client| {
-            let delete = "delete from parked where state <> 'held' and changed_at < statement_timestamp() - $1 * interval '1 second'";
-            client.execute(delete, &[&seconds]).await
-        });
-        Ok(deleted.await?)
+        let delete = "delete from parked where state <> 'held' and changed_at < statement_timestamp() - $1 * interval '1 second'";
+        Ok(self.client.replanning().execute(delete, &[&seconds]).await?)
     }
 }
 

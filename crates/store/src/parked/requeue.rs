@@ -8,7 +8,6 @@ use tokio_postgres::types::ToSql;
 use super::filter::{ParkedFilter, ParkedState, matching_page};
 use crate::StoreError;
 use crate::parked::{COLUMNS, ParkedRow, ParkedTable, parked_row};
-use crate::sql::is_connection_error;
 
 /// Result of requeuing a batch of messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,9 +28,6 @@ impl ParkedTable {
     /// Locks a batch of held messages that match the filter, passes them to `publish`, and marks those as requeued
     /// whose IDs it returns. Messages that another transaction holds are skipped. The range is that of
     /// [`ParkedTable::page`]. Returns `None` if no message is left.
-    ///
-    /// # Errors
-    /// [`StoreError`] if no message was marked, or if the result is unknown.
     pub async fn requeue(
         &self,
         filter: &ParkedFilter,
@@ -42,7 +38,7 @@ impl ParkedTable {
     ) -> Result<Option<RequeuedBatch>, StoreError> {
         let (ages, state) = (filter.ages(), ParkedState::Held.as_str());
         let client = self.client.clone().answering_within(PUBLISH_MAX);
-        let requeued = client.within(is_connection_error, async |client| {
+        let requeued = client.within(async |client| {
             let transaction = client.transaction().await?;
             // The transaction is idle while the broker confirms.
             let idle = format!("set local idle_in_transaction_session_timeout = {}", PUBLISH_MAX.as_millis());

@@ -11,7 +11,7 @@ use order::{Deadline, OrderId};
 use time::OffsetDateTime;
 
 use crate::StoreError;
-use crate::sql::{DatabaseClock, query_rows, query_value};
+use crate::sql::DatabaseClock;
 
 /// Table of the reminders.
 #[derive(Clone)]
@@ -78,41 +78,32 @@ impl Reminders {
     /// [`StoreError`] if the database cannot be queried, or if the clocks differ.
     pub async fn next_attempt_in(&self) -> Result<Option<Duration>, StoreError> {
         let find = "select min(next_attempt_at) as at, clock_timestamp() as now from reminders";
-        let rows = query_rows(&self.client, find, &[]).await?;
+        let rows = self.client.query(find, &[]).await?;
         let now = self.clock.time_of_load(&rows)?.now();
         let at: Option<OffsetDateTime> = rows.first().map(|row| row.try_get("at")).transpose()?.flatten();
         Ok(at.map(|at| Duration::try_from(at - now).unwrap_or_default()))
     }
 
     /// Continues a search by one page, and adds its reminders. Returns true if there may be another page.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be changed.
     pub async fn find_by_time(&self, search: &mut ReminderSearch) -> Result<bool, StoreError> {
         let (deadline, id) = search.after.as_ref().map_or((None, ""), |(deadline, id)| (Some(deadline), id));
         let (find, ahead_s) = (include_str!("find_by_time.sql"), AHEAD.as_secs_f64());
-        let rows = query_rows(&self.client, find, &[&search.before_s, &ahead_s, &deadline, &id, &PAGE_ORDERS]).await?;
+        let rows = self.client.query(find, &[&search.before_s, &ahead_s, &deadline, &id, &PAGE_ORDERS]).await?;
         let Some(last) = rows.first() else { return Ok(false) };
         search.after = Some((last.try_get("payment_deadline")?, last.try_get("id")?));
         Ok(last.try_get("has_more")?)
     }
 
     /// Adds reminders of orders that have times of their own. Returns true if there may be more.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be changed.
     pub async fn find_by_order(&self) -> Result<bool, StoreError> {
         let find = include_str!("find_by_order.sql");
-        Ok(query_value::<i64>(&self.client, find, &[&AHEAD.as_secs_f64(), &PAGE_ORDERS]).await? >= PAGE_ORDERS)
+        Ok(self.client.query_value::<i64>(find, &[&AHEAD.as_secs_f64(), &PAGE_ORDERS]).await? >= PAGE_ORDERS)
     }
 
     /// Claims up to this many due reminders for the time of `lease`, and returns those that may be needed.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be changed.
     pub async fn claim(&self, count_max: i64, lease: Duration) -> Result<Vec<DueReminder>, StoreError> {
         let mut due = Vec::new();
-        for row in query_rows(&self.client, include_str!("claim.sql"), &[&count_max, &lease.as_secs_f64()]).await? {
+        for row in self.client.query(include_str!("claim.sql"), &[&count_max, &lease.as_secs_f64()]).await? {
             // An order without a valid ID cannot have an event.
             if let (true, Ok(id)) = (row.try_get("is_needed")?, OrderId::new(row.try_get("order_id")?)) {
                 let deadline = Deadline::at(row.try_get("payment_deadline")?);
@@ -123,9 +114,6 @@ impl Reminders {
     }
 
     /// Records the results of claimed reminders. Returns the number of events that it has written.
-    ///
-    /// # Errors
-    /// [`StoreError`] if nothing was recorded, or if the result is unknown.
     pub async fn record(&self, results: &[(&DueReminder, ReminderAction)]) -> Result<u64, StoreError> {
         let name = |action| match action {
             ReminderAction::Send => "send",
@@ -137,13 +125,10 @@ impl Reminders {
         let times: Vec<i32> = results.iter().map(|(due, _)| due.before_s).collect();
         let actions: Vec<&str> = results.iter().map(|(_, action)| name(*action)).collect();
         let record = include_str!("record.sql");
-        Ok(query_value::<i64>(&self.client, record, &[&deadlines, &ids, &times, &actions]).await?.unsigned_abs())
+        Ok(self.client.query_value::<i64>(record, &[&deadlines, &ids, &times, &actions]).await?.unsigned_abs())
     }
 
     /// Deletes a page of reminders whose deadline has passed. Returns true if there may be more.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be changed.
     pub async fn delete_old(&self) -> Result<bool, StoreError> {
         // The ten minutes allow for a clock that is set back.
         let delete = "with deleted as (
@@ -154,6 +139,6 @@ impl Reminders {
                           returning 1
                       )
                       select count(*) from deleted";
-        Ok(query_value::<i64>(&self.client, delete, &[&PAGE_ORDERS]).await? >= PAGE_ORDERS)
+        Ok(self.client.query_value::<i64>(delete, &[&PAGE_ORDERS]).await? >= PAGE_ORDERS)
     }
 }

@@ -5,7 +5,6 @@ use order::{ClocksDiffer, Deadline, agreeing_times, compare_clocks};
 use time::OffsetDateTime;
 use tokio_postgres::Row;
 
-use super::query_value::query_value;
 use crate::StoreError;
 
 /// `DatabaseClock` is the database's clock, compared with the clock of this process. If the two differ by more than five
@@ -67,7 +66,7 @@ impl DatabaseClock {
     /// # Errors
     /// [`StoreError::Unavailable`] if the clocks differ or the database does not answer.
     pub(crate) async fn query(&self, client: &Client) -> Result<ServerTime, StoreError> {
-        self.check(query_value(client, "select clock_timestamp()", &[]).await?)
+        self.check(client.query_value("select clock_timestamp()", &[]).await?)
     }
 
     /// Returns the latest known time. The clock of this machine stands in until the database has returned its time.

@@ -1,10 +1,11 @@
 //! Meaning of PostgreSQL's errors for the orders of a call.
 
-use database::{CallError, DatabaseError, is_refused_by_row_security, means_busy};
+use database::{CallError, DatabaseError, is_conversion_error, is_refused_by_row_security, means_busy};
 use tokio_postgres::error::SqlState;
 use trace::causes;
 
-/// Failure of a whole call to an order store.
+/// Failure of a whole call to an order store. After a change has failed, its result may be unknown, so every change can
+/// be repeated safely.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum StoreError {
     /// The store does not answer. The orders are not at fault: retry the call later.
@@ -23,6 +24,16 @@ pub enum StoreError {
     /// The call probably has an order that breaks a rule. Calls with fewer orders show which.
     #[error("the order store refused: {0}")]
     Refused(String),
+}
+
+impl StoreError {
+    /// Converts the refusal of a call without orders, which would be that of every order.
+    pub(crate) fn of_all_orders(self) -> Self {
+        match self {
+            Self::Refused(text) => Self::Misconfigured(text),
+            other => other,
+        }
+    }
 }
 
 /// Failure of a call to the database.
@@ -85,7 +96,7 @@ impl From<tokio_postgres::Error> for StoreError {
 /// Every code that does not stand for a busy server may be the fault of one order, because a shop's trigger can raise
 /// any code. A code for a busy server may come from a trigger, too. The crate `worker` therefore compares the order
 /// with others: if they succeed at the same time, the order is at fault.
-pub(crate) fn failure(error: &tokio_postgres::Error) -> Failure {
+fn failure(error: &tokio_postgres::Error) -> Failure {
     let Some(db) = error.as_db_error() else {
         let text = causes(error);
         return if is_conversion_error(error) { Failure::Refused(text) } else { Failure::Unavailable(text) };
@@ -108,17 +119,4 @@ pub(crate) fn failure(error: &tokio_postgres::Error) -> Failure {
         }
         _ => Failure::Refused(text),
     }
-}
-
-/// Returns true if the driver could not convert a value into the expected type. Only the error's text shows that.
-fn is_conversion_error(error: &tokio_postgres::Error) -> bool {
-    let text = error.to_string();
-    ["error serializing parameter", "error deserializing column", "invalid column", "expected "]
-        .iter()
-        .any(|start| text.starts_with(start))
-}
-
-/// Returns true if the connection may be at fault: it is dead, or its server has become read-only.
-pub(crate) fn is_connection_error(error: &tokio_postgres::Error) -> bool {
-    matches!(failure(error), Failure::Unavailable(_) | Failure::Busy(_))
 }

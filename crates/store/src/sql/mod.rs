@@ -3,12 +3,10 @@
 
 mod database_clock;
 mod error;
-mod query_value;
 
 pub(crate) use self::database_clock::{CLOCK, DatabaseClock, agreeing_array};
+pub(crate) use self::error::Failure;
 pub use self::error::StoreError;
-pub(crate) use self::error::{Failure, is_connection_error};
-pub(crate) use self::query_value::{query_rows, query_value};
 
 /// Part of a statement that writes the rows of its part `events` into the outbox, so that an event exists if and only
 /// if its change does. Published by the worker after the commit, it would be lost in a crash.

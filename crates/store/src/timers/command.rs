@@ -5,7 +5,6 @@ use time::OffsetDateTime;
 use trace::TraceParent;
 
 use super::{TimerReply, Timers, id, names};
-use crate::sql::{is_connection_error, query_value};
 use crate::{ItemReply, Reply, StoreError};
 
 /// Command that arms or cancels a timer.
@@ -25,14 +24,11 @@ impl Timers {
     /// Arms and cancels timers. `commands` has each timer once. A command has no effect if its version is not higher
     /// than that of an earlier one. Timers that another transaction holds are left out. `trace` is the trace of the
     /// timers.
-    ///
-    /// # Errors
-    /// [`StoreError`] if nothing was done, or if the result is unknown.
     pub async fn command(&self, commands: &[TimerCommand], trace: Option<&TraceParent>) -> TimerReply<()> {
         let (kinds, subjects) = names(commands.iter().map(|command| &command.id));
         let trace = trace.map(TraceParent::as_str);
         let mut held = HashSet::new();
-        let done = self.client.within(is_connection_error, async |client| {
+        let done = self.client.within(async |client| {
             let lock = client.prepare_cached(include_str!("lock_timers.sql")).await?;
             let command = client.prepare_cached(include_str!("command.sql")).await?;
             let transaction = client.transaction().await?;
@@ -57,14 +53,11 @@ impl Timers {
     }
 
     /// Checks that commands can be executed. Changes nothing.
-    ///
-    /// # Errors
-    /// [`StoreError`] names the fault.
     pub async fn ready_for_commands(&self) -> Result<(), StoreError> {
         self.command(&[], None).await?;
         let right = "select has_function_privilege(to_regproc('overdue_arm'), 'execute')
                         and has_function_privilege(to_regproc('overdue_cancel'), 'execute')";
-        match query_value::<bool>(&self.client, right, &[]).await? {
+        match self.client.query_value::<bool>(right, &[]).await? {
             true => Ok(()),
             false => Err(StoreError::Misconfigured("no right to execute overdue_arm and overdue_cancel".to_owned())),
         }

@@ -7,7 +7,7 @@ use time::OffsetDateTime;
 use trace::TraceParent;
 
 use super::{TimerReply, Timers, id, names};
-use crate::sql::{ANNOUNCE_EVENTS, CLOCK, agreeing_array, is_connection_error};
+use crate::sql::{ANNOUNCE_EVENTS, CLOCK, agreeing_array};
 use crate::{ItemReply, Reply};
 
 /// Request to fire a timer.
@@ -50,9 +50,6 @@ const ATTEMPT_INTERVAL: Duration = Duration::from_millis(20);
 impl Timers {
     /// Fires timers that are still armed and as they were loaded: one statement marks them as fired and writes their
     /// events. Timers that another transaction holds for long are left out. `trace` is the trace of the events.
-    ///
-    /// # Errors
-    /// [`StoreError`](crate::StoreError) if no timer has fired, or if the result is unknown.
     pub async fn fire(&self, requests: &[FireRequest], trace: Option<&TraceParent>) -> TimerReply<FiredTimer> {
         let until = Instant::now() + ATTEMPTED_FOR;
         let mut reply = self.fire_free(requests, trace).await?;
@@ -82,11 +79,7 @@ impl Timers {
         let dues: Vec<OffsetDateTime> = requests.iter().map(|request| request.due.instant()).collect();
         let revisions: Vec<i64> = requests.iter().map(|request| request.revision).collect();
         let trace = trace.map(TraceParent::as_str);
-        let rows = self.client.within(is_connection_error, async |client| {
-            let statement = client.prepare_cached(&FIRE).await?;
-            client.query(&statement, &[&kinds, &subjects, &dues, &revisions, &trace, &agreeing_array()]).await
-        });
-        let rows = rows.await?;
+        let rows = self.client.query(&FIRE, &[&kinds, &subjects, &dues, &revisions, &trace, &agreeing_array()]).await?;
         let time = self.clock.time_of_change(&rows)?;
         let mut items = HashMap::with_capacity(rows.len());
         for row in &rows {

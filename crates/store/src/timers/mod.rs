@@ -17,7 +17,7 @@ use tokio_postgres::Row;
 
 pub use self::command::TimerCommand;
 pub use self::fire::{FireRequest, FiredTimer};
-use crate::sql::{DatabaseClock, is_connection_error};
+use crate::sql::DatabaseClock;
 use crate::{ItemReply, PageCursor, PageRequest, Reply, StoreError};
 
 /// Timers of a database.
@@ -47,16 +47,9 @@ impl Timers {
     }
 
     /// Loads timers.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the timers cannot be loaded.
     pub async fn load(&self, ids: &[TimerId]) -> TimerReply<TimerFacts> {
         let (kinds, subjects) = names(ids.iter());
-        let rows = self.client.within(is_connection_error, async |client| {
-            let statement = client.prepare_cached(include_str!("load.sql")).await?;
-            client.query(&statement, &[&kinds, &subjects]).await
-        });
-        let rows = rows.await?;
+        let rows = self.client.query(include_str!("load.sql"), &[&kinds, &subjects]).await?;
         let time = self.clock.time_of_load(&rows)?;
         let mut items = HashMap::with_capacity(rows.len());
         for row in &rows {
@@ -71,9 +64,6 @@ impl Timers {
     }
 
     /// Returns a page of armed timers whose due time and last change are both longer ago than the grace.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the timers cannot be queried.
     pub async fn overdue(&self, page: &PageRequest) -> Result<TimerPage, StoreError> {
         let (due, id_after) = match &page.after {
             Some(after) => (after.deadline.as_str(), after.id.as_str()),
@@ -81,19 +71,12 @@ impl Timers {
         };
         let (kind, subject) = id_after.split_once(':').unwrap_or_default();
         let (grace, count_max) = (page.grace.as_secs_f64(), i64::try_from(page.orders_max).unwrap_or(i64::MAX));
-        let rows = self.client.within(is_connection_error, async |client| {
-            let statement = client
-                .prepare_cached(
-                    "select due_at::text as due, kind, subject from timers
-                     where state = 'armed' and due_at < statement_timestamp() - $1 * interval '1 second'
-                       and changed_at < statement_timestamp() - $1 * interval '1 second'
-                       and (due_at, kind, subject) > ($2::text::timestamptz, $3, $4)
-                     order by timers.due_at, kind, subject limit $5",
-                )
-                .await?;
-            client.query(&statement, &[&grace, &due, &kind, &subject, &count_max]).await
-        });
-        let rows = rows.await?;
+        let statement = "select due_at::text as due, kind, subject from timers
+                 where state = 'armed' and due_at < statement_timestamp() - $1 * interval '1 second'
+                   and changed_at < statement_timestamp() - $1 * interval '1 second'
+                   and (due_at, kind, subject) > ($2::text::timestamptz, $3, $4)
+                 order by timers.due_at, kind, subject limit $5";
+        let rows = self.client.query(statement, &[&grace, &due, &kind, &subject, &count_max]).await?;
         let mut found = TimerPage { ids: Vec::with_capacity(rows.len()), next: None };
         for row in &rows {
             found.ids.extend(id(row)?);
@@ -106,23 +89,14 @@ impl Timers {
     }
 
     /// Deletes up to `count_max` timers that fired or were cancelled longer ago than this. Returns their number.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the timers cannot be deleted.
     pub async fn delete_ended(&self, kept_for: Duration, count_max: usize) -> Result<usize, StoreError> {
         let (kept_s, count_max) = (kept_for.as_secs_f64(), i64::try_from(count_max).unwrap_or(i64::MAX));
-        let deleted = self.client.within(is_connection_error, async |client| {
-            let statement = client
-                .prepare_cached(
-                    "delete from timers where ctid = any(array(
-                         select ctid from timers
-                         where state <> 'armed' and changed_at < statement_timestamp() - $1 * interval '1 second'
-                         order by changed_at limit $2 for update skip locked))",
-                )
-                .await?;
-            client.execute(&statement, &[&kept_s, &count_max]).await
-        });
-        Ok(usize::try_from(deleted.await?).unwrap_or(usize::MAX))
+        let statement = "delete from timers where ctid = any(array(
+                     select ctid from timers
+                     where state <> 'armed' and changed_at < statement_timestamp() - $1 * interval '1 second'
+                     order by changed_at limit $2 for update skip locked))";
+        let deleted = self.client.execute(statement, &[&kept_s, &count_max]).await?;
+        Ok(usize::try_from(deleted).unwrap_or(usize::MAX))
     }
 
     /// Checks that timers can be loaded and fired. Changes nothing. Returns the database's time.
@@ -136,10 +110,7 @@ impl Timers {
             self.fire_free(&[], None).await?;
             self.clock.query(&self.client).await
         };
-        tried.await.map_err(|error| match error {
-            StoreError::Refused(text) => StoreError::Misconfigured(text),
-            other => other,
-        })
+        tried.await.map_err(StoreError::of_all_orders)
     }
 }
 

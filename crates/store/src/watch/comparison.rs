@@ -7,7 +7,6 @@ use time::OffsetDateTime;
 use tokio_postgres::{IsolationLevel, Row, Transaction};
 
 use crate::StoreError;
-use crate::sql::query_rows;
 
 /// Decisions of the watch beside what the shop did.
 #[derive(Debug, Clone, Default, PartialEq, Serialize)]
@@ -160,9 +159,6 @@ const KNOWN_TRADES: &str = "select gateway, count(*), count(*) filter (where is_
 
 /// Compares the orders that were due or active since this time, in one snapshot. Each group lists at most
 /// `orders_max` of its orders.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn compare(
     client: &Client,
     since: Option<OffsetDateTime>,
@@ -243,11 +239,8 @@ fn delays(row: &Row, column: &str) -> Result<Option<Delays>, StoreError> {
 }
 
 /// Returns those of these orders that the watch has seen, each with true if it has had a timeout.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn watched_among(client: &Client, ids: &[&OrderId]) -> Result<Vec<(String, bool)>, StoreError> {
     let ids: Vec<&str> = ids.iter().map(|id| id.as_str()).collect();
     let find = "select order_id, has_timeout from watched_orders where order_id = any($1)";
-    query_rows(client, find, &[&ids]).await?.iter().map(|row| Ok((row.try_get(0)?, row.try_get(1)?))).collect()
+    client.query(find, &[&ids]).await?.iter().map(|row| Ok((row.try_get(0)?, row.try_get(1)?))).collect()
 }

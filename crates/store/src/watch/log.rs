@@ -5,7 +5,6 @@ use order::{Deadline, OrderId, OrderStatus};
 use time::OffsetDateTime;
 use tokio_postgres::Row;
 
-use crate::sql::query_rows;
 use crate::{Obstacle, ObstacleKind, Payment, StoreError, TradeNote};
 
 /// Record of the watch. Times are those of the place of the orders, whose clock decides about deadlines.
@@ -63,9 +62,6 @@ impl WatchLog {
     }
 
     /// Records orders as they were read, and returns what is known about them. `orders` has each ID once.
-    ///
-    /// # Errors
-    /// [`StoreError`] if they cannot be recorded.
     pub async fn record_readings(
         &self,
         orders: &[OrderReading],
@@ -78,8 +74,7 @@ impl WatchLog {
         let deadlines: Vec<_> = orders.iter().map(|order| Some(order.state?.1.instant())).collect();
         let has_trades: Vec<bool> = orders.iter().map(|order| order.has_trades).collect();
         let record = include_str!("record_readings.sql");
-        let rows =
-            query_rows(&self.client, record, &[&ids, &statuses, &deadlines, &has_trades, &now, &is_by_message]).await?;
+        let rows = self.client.query(record, &[&ids, &statuses, &deadlines, &has_trades, &now, &is_by_message]).await?;
         let mut states: HashMap<OrderId, WatchedState> = HashMap::with_capacity(orders.len());
         for row in rows {
             let Ok(id) = OrderId::new(row.try_get("order_id")?) else { continue };
@@ -100,9 +95,6 @@ impl WatchLog {
     }
 
     /// Records that Overdue would close these orders. Returns those that had no decision yet.
-    ///
-    /// # Errors
-    /// [`StoreError`] if that cannot be recorded.
     pub async fn record_closes(&self, ids: &[OrderId], now: OffsetDateTime) -> Result<Vec<OrderId>, StoreError> {
         let record = format!(
             "{LOCKED}
@@ -111,14 +103,11 @@ impl WatchLog {
              returning w.order_id"
         );
         let ids: Vec<&str> = ids.iter().map(OrderId::as_str).collect();
-        order_ids(&query_rows(&self.client, &record, &[&ids, &now]).await?)
+        order_ids(&self.client.query(&record, &[&ids, &now]).await?)
     }
 
     /// Records a payment that a gateway has reported. Returns true if it would pay its order. `is_recordable` is true
     /// if Overdue could record a payment that the shop has missed.
-    ///
-    /// # Errors
-    /// [`StoreError`] if it cannot be recorded.
     pub async fn record_payment(
         &self,
         payment: &Payment,
@@ -131,14 +120,11 @@ impl WatchLog {
         let (transaction, paid_at) = (&receipt.transaction_id, &receipt.paid_at);
         let arguments: [&(dyn tokio_postgres::types::ToSql + Sync); 9] =
             [&id, gateway, trade_no, transaction, paid_at, &amount.minor, &amount.currency, &now, &is_recordable];
-        let rows = query_rows(&self.client, record, &arguments).await?;
+        let rows = self.client.query(record, &arguments).await?;
         Ok(rows.first().map(|row| row.try_get(0)).transpose()?.unwrap_or(false))
     }
 
     /// Records answers about trades that are not paid. `notes` has each trade once.
-    ///
-    /// # Errors
-    /// [`StoreError`] if they cannot be recorded.
     pub async fn record_notes(&self, notes: &[TradeNote], now: OffsetDateTime) -> Result<(), StoreError> {
         if notes.is_empty() {
             return Ok(());
@@ -148,13 +134,11 @@ impl WatchLog {
         let (trade_nos, findings) = (texts(|note| &note.trade_no), texts(|note| note.finding.as_str()));
         let seen: Vec<bool> = notes.iter().map(|note| note.exists).collect();
         let record = include_str!("record_notes.sql");
-        query_rows(&self.client, record, &[&ids, &gateways, &trade_nos, &findings, &seen, &now]).await.map(drop)
+        self.client.execute(record, &[&ids, &gateways, &trade_nos, &findings, &seen, &now]).await?;
+        Ok(())
     }
 
     /// Records why orders cannot be settled. The next decision about an order removes that.
-    ///
-    /// # Errors
-    /// [`StoreError`] if they cannot be recorded.
     pub async fn record_obstacles(&self, obstacles: &[Obstacle]) -> Result<(), StoreError> {
         if obstacles.is_empty() {
             return Ok(());
@@ -173,13 +157,11 @@ impl WatchLog {
         let kinds: Vec<&str> = obstacles.iter().map(kind).collect();
         // The text may come from a gateway, and PostgreSQL accepts no zero character.
         let problems: Vec<String> = obstacles.iter().map(|obstacle| obstacle.detail.replace('\0', "")).collect();
-        query_rows(&self.client, record, &[&ids, &kinds, &problems]).await.map(drop)
+        self.client.execute(record, &[&ids, &kinds, &problems]).await?;
+        Ok(())
     }
 
     /// Returns the default gateway for those of these orders whose ID it accepts as a trade number.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn default_gateways(&self, ids: &[&OrderId]) -> Result<HashMap<String, String>, StoreError> {
         if ids.is_empty() {
             return Ok(HashMap::new());
@@ -187,7 +169,7 @@ impl WatchLog {
         let ids: Vec<&str> = ids.iter().map(|id| id.as_str()).collect();
         let find = "select id, g.name from unnest($1::text[]) as id
                     join gateways g on g.is_default and id ~ coalesce(g.trade_nos, '')";
-        let rows = query_rows(&self.client, find, &[&ids]).await?;
+        let rows = self.client.query(find, &[&ids]).await?;
         rows.iter().map(|row| Ok((row.try_get(0)?, row.try_get(1)?))).collect()
     }
 }

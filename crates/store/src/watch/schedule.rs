@@ -5,7 +5,6 @@ use time::OffsetDateTime;
 
 use super::log::{WatchLog, order_ids};
 use crate::orders::pending_orders;
-use crate::sql::query_rows;
 use crate::{CATCH_UP, OverduePage, PageCursor, PageRequest, PendingOrder, StoreError};
 
 /// Maximum number of orders that one statement writes.
@@ -14,9 +13,6 @@ const ORDERS_MAX: usize = 2048;
 impl WatchLog {
     /// Records orders that a search has found, with the deadlines of those that are pending. Those that are due at
     /// `arm_from` or later get a timeout, unless they have one.
-    ///
-    /// # Errors
-    /// [`StoreError`] if they cannot be recorded.
     pub async fn record_found(
         &self,
         pending: &[PendingOrder],
@@ -29,24 +25,18 @@ impl WatchLog {
         found.dedup_by_key(|(id, _)| *id);
         for part in found.chunks(ORDERS_MAX) {
             let (ids, deadlines): (Vec<&str>, Vec<Option<OffsetDateTime>>) = part.iter().copied().unzip();
-            query_rows(&self.client, include_str!("record_found.sql"), &[&ids, &deadlines, &arm_from]).await?;
+            self.client.query(include_str!("record_found.sql"), &[&ids, &deadlines, &arm_from]).await?;
         }
         Ok(())
     }
 
     /// Returns the orders that were pending when they were last read.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn pending(&self) -> Result<Vec<PendingOrder>, StoreError> {
         let find = "select order_id as id, payment_deadline from watched_orders where status = 'pending'";
-        pending_orders(&query_rows(&self.client, find, &[]).await?)
+        pending_orders(&self.client.query(find, &[]).await?)
     }
 
     /// Creates timeouts for those of these orders that are due at `arm_from` or later.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the outbox cannot be written.
     pub async fn arm(&self, pending: &[PendingOrder], arm_from: OffsetDateTime) -> Result<(), StoreError> {
         let arm = "insert into outbox (order_id, due_at)
                    select * from unnest($1::text[], $2::timestamptz[]) as pending (id, deadline)
@@ -54,51 +44,39 @@ impl WatchLog {
         for part in pending.chunks(ORDERS_MAX) {
             let (ids, deadlines): (Vec<&str>, Vec<OffsetDateTime>) =
                 part.iter().map(|order| (order.id.as_str(), order.deadline.instant())).unzip();
-            query_rows(&self.client, arm, &[&ids, &deadlines, &arm_from]).await?;
+            self.client.query(arm, &[&ids, &deadlines, &arm_from]).await?;
         }
         Ok(())
     }
 
     /// Records that the orders which were pending at the last switch have their timeouts.
-    ///
-    /// # Errors
-    /// [`StoreError`] if that cannot be recorded.
     pub async fn record_armed(&self) -> Result<(), StoreError> {
         let record = "update watch_mode set armed_at = clock_timestamp() where armed_at is null";
-        query_rows(&self.client, record, &[]).await.map(drop)
+        self.client.execute(record, &[]).await?;
+        Ok(())
     }
 
     /// Records that all pending orders were listed.
-    ///
-    /// # Errors
-    /// [`StoreError`] if that cannot be recorded.
     pub async fn record_listed(&self) -> Result<(), StoreError> {
-        query_rows(&self.client, "update watch_mode set listed_at = clock_timestamp()", &[]).await.map(drop)
+        self.client.execute("update watch_mode set listed_at = clock_timestamp()", &[]).await?;
+        Ok(())
     }
 
     /// Records why this database user could not close orders, or that it could.
-    ///
-    /// # Errors
-    /// [`StoreError`] if that cannot be recorded.
     pub async fn record_closing_problem(&self, problem: Option<&str>) -> Result<(), StoreError> {
         let record = "update watch_mode set closing_problem = $1 where closing_problem is distinct from $1";
-        query_rows(&self.client, record, &[&problem]).await.map(drop)
+        self.client.execute(record, &[&problem]).await?;
+        Ok(())
     }
 
     /// Returns orders that are to be read again, to see whether the shop has ended them. If the reading fails, they
     /// return later.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn claim_readings(&self, orders_max: usize) -> Result<Vec<OrderId>, StoreError> {
         self.claim("next_read_at", orders_max).await
     }
 
     /// Returns orders that have ended, or would have, and whose gateways are to be queried. Without an answer, they
     /// return later.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn claim_queries(&self, orders_max: usize) -> Result<Vec<OrderId>, StoreError> {
         self.claim("next_query_at", orders_max).await
     }
@@ -116,14 +94,11 @@ impl WatchLog {
              from due where w.order_id = due.order_id
              returning w.order_id"
         );
-        order_ids(&query_rows(&self.client, &claim, &[&i64::try_from(orders_max).unwrap_or(i64::MAX)]).await?)
+        order_ids(&self.client.query(&claim, &[&i64::try_from(orders_max).unwrap_or(i64::MAX)]).await?)
     }
 
     /// Returns a page of overdue orders without a decision. Orders that a switch at the start of the watch would have
     /// held are left out.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn undecided(&self, page: &PageRequest) -> Result<OverduePage, StoreError> {
         let (deadline, id) = page.after.as_ref().map_or(("-infinity", ""), |after| (&after.deadline, &after.id));
         let find = "select order_id, payment_deadline::text as exact from watched_orders
@@ -134,7 +109,7 @@ impl WatchLog {
                     order by payment_deadline, order_id limit $5";
         let (grace, catch_up) = (page.grace.as_secs_f64(), CATCH_UP.as_secs_f64());
         let count_max = i64::try_from(page.orders_max).unwrap_or(i64::MAX);
-        let rows = query_rows(&self.client, find, &[&grace, &catch_up, &deadline, &id, &count_max]).await?;
+        let rows = self.client.query(find, &[&grace, &catch_up, &deadline, &id, &count_max]).await?;
         let next = match rows.last().filter(|_| rows.len() == page.orders_max) {
             Some(last) => Some(PageCursor { deadline: last.try_get("exact")?, id: last.try_get("order_id")? }),
             None => None,
@@ -143,13 +118,10 @@ impl WatchLog {
     }
 
     /// Returns those of these orders that were overdue when the watch began.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn due_before_watch(&self, ids: &[OrderId]) -> Result<Vec<OrderId>, StoreError> {
         let ids: Vec<&str> = ids.iter().map(OrderId::as_str).collect();
         let find = "select order_id from watched_orders
                     where order_id = any($1) and payment_deadline < (select begun_at from watch_mode where is_only)";
-        order_ids(&query_rows(&self.client, find, &[&ids]).await?)
+        order_ids(&self.client.query(find, &[&ids]).await?)
     }
 }

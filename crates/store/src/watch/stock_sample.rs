@@ -1,7 +1,6 @@
 use database::Client;
 
 use crate::StoreError;
-use crate::sql::{query_rows, query_value};
 
 /// Item of an order in PostgreSQL, with the stock of its SKU. Numbers are texts, because a view may have fractions.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -21,9 +20,6 @@ pub struct SampledItem {
 
 /// Returns the items of some watched orders: pending ones first, and among those the ones that Overdue would have
 /// closed. It only reads.
-///
-/// # Errors
-/// [`StoreError`] if the tables cannot be queried.
 pub async fn stock_sample(client: &Client, orders_max: u32) -> Result<Vec<SampledItem>, StoreError> {
     let sample = "
         with sample as materialized (
@@ -58,16 +54,13 @@ pub async fn stock_sample(client: &Client, orders_max: u32) -> Result<Vec<Sample
             problem: row.try_get(4)?,
         })
     };
-    query_rows(client, sample, &[&i64::from(orders_max)]).await?.iter().map(item).collect()
+    client.query(sample, &[&i64::from(orders_max)]).await?.iter().map(item).collect()
 }
 
 /// Returns true if stock is reserved although no pending order has an item, as with a view that joins the wrong
 /// columns.
-///
-/// # Errors
-/// [`StoreError`] if the tables cannot be queried.
 pub async fn has_reserved_stock_without_items(client: &Client) -> Result<bool, StoreError> {
     let find = "select exists (select from inventory where reserved > 0) and not exists (
                     select from orders o join order_items i on i.order_id = o.id where o.status = 'pending')";
-    query_value(client, find, &[]).await
+    Ok(client.query_value(find, &[]).await?)
 }

@@ -109,7 +109,7 @@ async fn no_page_counts_to_the_end_or_reads_a_table_as_a_whole() {
     let old = "select count(*) from order_trail where at < now() - interval '7 days'";
     // Counted by this connection, so that it reports its own reads before the next measurement.
     let count = async {
-        let row = settle.within(|_| false, async |client| client.query_one(old, &[]).await).await.unwrap();
+        let row = settle.within(async |client| client.query_one(old, &[]).await).await.unwrap();
         assert!(row.get::<_, i64>(0) > 10_000, "more than are deleted together");
     };
     read_by(&world, &settle, "order_trail", count).await;

@@ -6,7 +6,6 @@ use tokio_postgres::types::ToSql;
 use super::NONE;
 use crate::StoreError;
 use crate::mode::UNGUARDED;
-use crate::sql::{is_connection_error, query_value};
 
 /// Trades at a gateway that customers may still pay, or whose refund is under way.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,17 +28,11 @@ impl fmt::Display for OpenTrades {
 
 /// Returns the open trades of a gateway. If it is the default gateway, each pending order without a recorded payment
 /// has one.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn open_trades(client: &Client, name: &str) -> Result<OpenTrades, StoreError> {
     find_trades(client, "overdue_open_trades($1)", &[&name]).await
 }
 
 /// Returns the trades of pending orders that are paid at the default gateway and have no recorded payment.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn unrecorded_trades(client: &Client) -> Result<OpenTrades, StoreError> {
     find_trades(client, "(select id as order_id from overdue_unrecorded_trades())", &[]).await
 }
@@ -49,7 +42,7 @@ async fn find_trades(
     trades: &str,
     arguments: &[&(dyn ToSql + Sync)],
 ) -> Result<OpenTrades, StoreError> {
-    let found = client.within(is_connection_error, async |client| {
+    let found = client.within(async |client| {
         let first = "coalesce((array_agg(order_id order by order_id))[:5], '{}')";
         let row = client.query_one(&format!("select count(*), {first} from {trades} t"), arguments).await?;
         Ok(OpenTrades { count: row.try_get(0)?, orders: row.try_get(1)? })
@@ -59,11 +52,8 @@ async fn find_trades(
 
 /// Sets the default gateway for orders without a recorded payment. With `none`, they are paid at no gateway, and their
 /// own status decides. Returns false if no gateway with this name is registered.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn set_default_gateway(client: &Client, name: &str) -> Result<bool, StoreError> {
-    let set = client.within(is_connection_error, async |client| {
+    let set = client.within(async |client| {
         let transaction = client.transaction().await?;
         let reset_others = "update gateways set is_default = false, default_since = null
                             where is_default and name <> $1";
@@ -84,51 +74,34 @@ pub async fn set_default_gateway(client: &Client, name: &str) -> Result<bool, St
 
 /// Records payments of the pending orders that are paid at the default gateway and have none, one at each of these
 /// gateways. Their gateways are then queried whatever the default is. Returns the number of payments.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn record_default_trades(client: &Client, gateways: &[&str]) -> Result<i64, StoreError> {
-    query_value(client, "select overdue_record_trades($1)", &[&gateways]).await
+    Ok(client.query_value("select overdue_record_trades($1)", &[&gateways]).await?)
 }
 
 /// Deletes the registered account of a gateway, so that the next process that starts registers its own. The default
 /// gateway stays. Returns false if there is no gateway with this name, or if trades are open there.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn forget_gateway(client: &Client, name: &str) -> Result<bool, StoreError> {
-    query_value(client, "select overdue_forget_account($1)", &[&name]).await
+    Ok(client.query_value("select overdue_forget_account($1)", &[&name]).await?)
 }
 
 /// Lets a process with another account replace the registered one within the next 24 hours. The open trades stay with
 /// the registered account.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn allow_other_account(client: &Client, name: &str) -> Result<(), StoreError> {
-    let allow = client.within(is_connection_error, async |client| {
-        let allow = "update gateways set may_change_until = clock_timestamp() + interval '24 hours' where name = $1";
-        client.execute(allow, &[&name]).await
-    });
-    Ok(allow.await.map(drop)?)
+    let allow = "update gateways set may_change_until = clock_timestamp() + interval '24 hours' where name = $1";
+    client.execute(allow, &[&name]).await?;
+    Ok(())
 }
 
 /// Gives the orders of an account that nobody can query to an operator: a pending order is parked at its deadline, and
 /// refunds need a decision. Returns the name under which the account keeps its trades.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn give_up_gateway(client: &Client, name: &str) -> Result<String, StoreError> {
-    query_value(client, "select overdue_give_up_account($1)", &[&name]).await
+    Ok(client.query_value("select overdue_give_up_account($1)", &[&name]).await?)
 }
 
 /// Marks the open trades of a gateway as closed, because this database is a copy, and another one settles them. The
 /// next process that starts registers its own account.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn disown_gateway(client: &Client, name: &str) -> Result<(), StoreError> {
-    let disown = client.within(is_connection_error, async |client| {
+    let disown = client.within(async |client| {
         let transaction = client.transaction().await?;
         // The copy of a database that watches may begin to close at any time.
         transaction.batch_execute(UNGUARDED).await?;

@@ -17,7 +17,6 @@ pub use self::change::{
     record_default_trades, set_default_gateway, unrecorded_trades,
 };
 pub use self::register::{GatewayConflict, GatewayEntry, gateway_conflicts, register_gateways};
-use crate::sql::is_connection_error;
 use crate::{CircuitTarget, ProcessRow, StoreError, TablePlace, foreign_owner};
 
 /// Name that stands for no gateway.
@@ -70,15 +69,10 @@ pub fn replaced_gateway(gateway: &str, account: &str) -> String {
 }
 
 /// Returns all registered gateways.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn registered_gateways(client: &Client) -> Result<Vec<RegisteredGateway>, StoreError> {
-    let rows = client.within(is_connection_error, async |client| {
-        let all =
-            "select name, account, is_default, registered_at, replaced_at, is_gone, owner from gateways order by name";
-        client.query(&client.prepare_cached(all).await?, &[]).await
-    });
+    let all =
+        "select name, account, is_default, registered_at, replaced_at, is_gone, owner from gateways order by name";
+    let rows = client.query(all, &[]).await?;
     let gateway = |row: &tokio_postgres::Row| {
         Ok(RegisteredGateway {
             name: row.try_get("name")?,
@@ -90,13 +84,10 @@ pub async fn registered_gateways(client: &Client) -> Result<Vec<RegisteredGatewa
             owner: row.try_get("owner")?,
         })
     };
-    Ok(rows.await?.iter().map(gateway).collect::<Result<_, tokio_postgres::Error>>()?)
+    Ok(rows.iter().map(gateway).collect::<Result<_, tokio_postgres::Error>>()?)
 }
 
 /// Returns gateways that orders name but that are not registered, with the number of overdue orders that wait for each.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn unknown_gateways(client: &Client) -> Result<Vec<(String, i64)>, StoreError> {
     let waiting = orders_at_gateways(client).await?.into_iter();
     Ok(waiting.filter(|(.., is_registered)| !is_registered).map(|(name, orders, _)| (name, orders)).collect())
@@ -104,9 +95,6 @@ pub async fn unknown_gateways(client: &Client) -> Result<Vec<(String, i64)>, Sto
 
 /// Returns registered gateways that no running worker or sweep has the settings of, with the number of overdue orders
 /// that wait for each.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn unserved_gateways(client: &Client, processes: &[ProcessRow]) -> Result<Vec<(String, i64)>, StoreError> {
     let workers = || processes.iter().filter(|process| process.serves("worker") || process.serves("sweep"));
     let is_served = |name: &str| {
@@ -123,16 +111,14 @@ pub async fn unserved_gateways(client: &Client, processes: &[ProcessRow]) -> Res
 
 /// Returns the gateways of overdue orders, the number of these orders, and true if the gateway is registered.
 async fn orders_at_gateways(client: &Client) -> Result<Vec<(String, i64, bool)>, StoreError> {
-    let rows = client.within(is_connection_error, async |client| {
-        let waiting = "select p.gateway::text, count(distinct p.order_id), g.name is not null
-                       from payments p join orders o on o.id collate \"C\" = p.order_id
-                       left join gateways g on g.name = p.gateway
-                       where p.state = 'open' and p.gateway <> 'none' and o.status = 'pending'
-                         and o.payment_deadline < statement_timestamp()
-                         and g.is_gone is not true
-                       group by 1, 3 order by 2 desc, 1 limit 10";
-        client.query(&client.prepare_cached(waiting).await?, &[]).await
-    });
+    let waiting = "select p.gateway::text, count(distinct p.order_id), g.name is not null
+                   from payments p join orders o on o.id collate \"C\" = p.order_id
+                   left join gateways g on g.name = p.gateway
+                   where p.state = 'open' and p.gateway <> 'none' and o.status = 'pending'
+                     and o.payment_deadline < statement_timestamp()
+                     and g.is_gone is not true
+                   group by 1, 3 order by 2 desc, 1 limit 10";
+    let rows = client.query(waiting, &[]).await?;
     let gateway = |row: &tokio_postgres::Row| Ok((row.try_get(0)?, row.try_get(1)?, row.try_get(2)?));
-    Ok(rows.await?.iter().map(gateway).collect::<Result<_, tokio_postgres::Error>>()?)
+    Ok(rows.iter().map(gateway).collect::<Result<_, tokio_postgres::Error>>()?)
 }

@@ -3,7 +3,6 @@ use std::time::Duration;
 use database::Client;
 
 use super::{NONE, RegisteredGateway, gateway_of, registered_gateways};
-use crate::sql::is_connection_error;
 use crate::{StoreError, TablePlace, table_places};
 
 /// Gateway in the settings of a process.
@@ -72,9 +71,6 @@ const CHANGE_MAX: Duration = Duration::from_mins(10);
 /// nothing was changed.
 ///
 /// An account replaces the registered one if the process has entries for both, or if an operator has allowed it.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn register_gateways(
     client: &Client,
     entries: &[GatewayEntry],
@@ -91,12 +87,9 @@ pub async fn register_gateways(
         register(client, entry, &previous, places.first()).await?;
     }
     if let Some(name) = default.filter(|name| *name != NONE) {
-        let first = client.within(is_connection_error, async |client| {
-            let set = "update gateways set is_default = true, default_since = clock_timestamp()
-                       where name = $1 and not exists (select from gateways where is_default)";
-            client.execute(set, &[&name]).await
-        });
-        first.await?;
+        let set = "update gateways set is_default = true, default_since = clock_timestamp()
+                   where name = $1 and not exists (select from gateways where is_default)";
+        client.execute(set, &[&name]).await?;
     }
     Ok(conflicts(&registered_gateways(client).await?, &places, entries, default))
 }
@@ -111,7 +104,7 @@ async fn register(
     let (pattern, rule) = trade_numbers.clone().unzip();
     let owner = place.map(TablePlace::mark);
     let patient = client.clone().answering_within(CHANGE_MAX);
-    let registered = patient.within(is_connection_error, async |client| {
+    let registered = patient.within(async |client| {
         let transaction = client.transaction().await?;
         transaction.batch_execute("set local statement_timeout = 0").await?;
         let register = "select overdue_register_account($1, $2, $3, $4, $5, $6, $7)";
@@ -122,9 +115,6 @@ async fn register(
 }
 
 /// Returns the conflicts between a process's settings and the registered gateways. Changes nothing.
-///
-/// # Errors
-/// [`StoreError`] if the database cannot be queried.
 pub async fn gateway_conflicts(
     client: &Client,
     entries: &[GatewayEntry],

@@ -4,7 +4,7 @@ use database::{Client, ServerTime};
 use time::OffsetDateTime;
 use trace::TraceParent;
 
-use crate::sql::{CLOCK, DatabaseClock, agreeing_array, is_connection_error};
+use crate::sql::{CLOCK, DatabaseClock, agreeing_array};
 use crate::{EarlyTimeout, StoreError};
 
 /// Returns timeouts to the outbox. $6: times at which the clocks agree.
@@ -25,9 +25,6 @@ pub(super) async fn return_to_outbox(
     let waits: Vec<f64> = timeouts.iter().map(|timeout| timeout.wait.as_secs_f64()).collect();
     let traces: Vec<Option<&str>> =
         timeouts.iter().map(|timeout| timeout.trace.as_ref().map(TraceParent::as_str)).collect();
-    let returned = client.within(is_connection_error, async |client| {
-        let insert = client.prepare_cached(&RETURN).await?;
-        client.query(&insert, &[&ids, &kinds, &dues, &waits, &traces, &agreeing_array()]).await
-    });
-    clock.time_of_change(&returned.await?)
+    let returned = client.query(&RETURN, &[&ids, &kinds, &dues, &waits, &traces, &agreeing_array()]).await?;
+    clock.time_of_change(&returned)
 }

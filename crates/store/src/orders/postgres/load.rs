@@ -5,7 +5,7 @@ use order::{Deadline, Money, OrderFacts, OrderId, OrderStatus, PaymentFacts, Pay
 use tokio_postgres::Row;
 use trace::causes;
 
-use crate::sql::{DatabaseClock, is_connection_error};
+use crate::sql::DatabaseClock;
 use crate::{Hold, ItemReply, LoadedOrder, RecordedTrade, Reply, StoreResult};
 
 pub(super) const LOAD: &str = include_str!("load.sql");
@@ -21,11 +21,7 @@ pub(super) async fn load(
     gateway: Option<&str>,
 ) -> StoreResult<LoadedOrder> {
     let ids: Vec<&str> = ids.iter().map(OrderId::as_str).collect();
-    let rows = client.within(is_connection_error, async |client| {
-        let statement = client.prepare_cached(LOAD).await?;
-        client.query(&statement, &[&ids, &gateway]).await
-    });
-    let rows = rows.await?;
+    let rows = client.query(LOAD, &[&ids, &gateway]).await?;
     let time = clock.time_of_load(&rows)?;
     let mut items: HashMap<OrderId, ItemReply<LoadedOrder>> = HashMap::with_capacity(rows.len());
     // An order has a row per payment, but at least one.

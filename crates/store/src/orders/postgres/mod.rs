@@ -35,7 +35,7 @@ pub use self::remote::{
 };
 use self::settle::{REFUNDED_OR_SHARED, close, pay};
 use self::uuid_spellings::UuidSpellings;
-use crate::sql::{DatabaseClock, query_value};
+use crate::sql::DatabaseClock;
 use crate::{
     Actor, CloseRequest, ClosedOrder, EarlyTimeout, ItemReply, LoadedOrder, OrderStore, OverduePage, PageRequest,
     Payment, PaymentOutcome, StoreError, StoreResult, TradeNote, UnmatchedPayment,
@@ -74,9 +74,6 @@ impl PostgresStore {
     }
 
     /// Returns the reason why this user could not close or pay orders, such as a missing right. Runs no change.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database does not answer.
     pub async fn closing_problem(&self) -> Result<Option<String>, StoreError> {
         ready::closing_problem(&self.client).await
     }
@@ -175,7 +172,7 @@ impl OrderStore for PostgresStore {
 
     async fn is_payment_recorded(&self, payment: &Payment) -> Result<bool, StoreError> {
         let (id, transaction) = (self.spellings.stored_id(&payment.id), &payment.receipt.transaction_id);
-        query_value(&self.client, IS_PAYMENT_RECORDED, &[&id.as_str(), transaction, &payment.gateway]).await
+        Ok(self.client.query_value(IS_PAYMENT_RECORDED, &[&id.as_str(), transaction, &payment.gateway]).await?)
     }
 
     async fn ready(&self) -> Result<ServerTime, StoreError> {

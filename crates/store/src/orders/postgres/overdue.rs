@@ -3,7 +3,6 @@ use std::collections::HashSet;
 use database::Client;
 use order::OrderId;
 
-use crate::sql::is_connection_error;
 use crate::{OverduePage, PageCursor, PageRequest, StoreError};
 
 /// Reads a page of overdue orders from the index of pending orders by deadline.
@@ -14,19 +13,12 @@ pub(super) async fn page(client: &Client, page: &PageRequest) -> Result<OverdueP
         None => ("-infinity", ""),
     };
     let (grace, count_max) = (page.grace.as_secs_f64(), i64::try_from(page.orders_max).unwrap_or(i64::MAX));
-    let rows = client.within(is_connection_error, async |client| {
-        let page = client
-            .prepare_cached(
-                "select payment_deadline::text as payment_deadline, id from orders
-                 where status = 'pending' and payment_deadline < statement_timestamp() - $1 * interval '1 second'
-                   and (payment_deadline, id) > ($2::text::timestamptz, $3)
-                   and payment_deadline >= coalesce((select held_before from order_book where is_only), '-infinity')
-                 order by orders.payment_deadline, id limit $4",
-            )
-            .await?;
-        client.query(&page, &[&grace, &deadline, &id, &count_max]).await
-    });
-    let rows = rows.await?;
+    let find = "select payment_deadline::text as payment_deadline, id from orders
+             where status = 'pending' and payment_deadline < statement_timestamp() - $1 * interval '1 second'
+               and (payment_deadline, id) > ($2::text::timestamptz, $3)
+               and payment_deadline >= coalesce((select held_before from order_book where is_only), '-infinity')
+             order by orders.payment_deadline, id limit $4";
+    let rows = client.query(find, &[&grace, &deadline, &id, &count_max]).await?;
     let mut found = OverduePage { ids: Vec::with_capacity(rows.len()), next: None };
     for row in &rows {
         // A row without a valid order ID cannot be settled, so it is skipped.
@@ -42,21 +34,15 @@ pub(super) async fn page(client: &Client, page: &PageRequest) -> Result<OverdueP
 /// pending and is not older than the deadline. Orders that were due before Overdue first ran here count, too.
 pub(super) async fn backdated(client: &Client, ids: &[OrderId]) -> Result<HashSet<OrderId>, StoreError> {
     let ids: Vec<&str> = ids.iter().map(OrderId::as_str).collect();
-    let rows = client.within(is_connection_error, async |client| {
-        let backdated = client
-            .prepare_cached(
-                "select o.id from orders o
-                 where o.id = any($1)
-                   and (o.payment_deadline < (select registered_at from order_book where is_only)
-                        or exists (select from order_log l
-                                   where l.order_id = o.id collate \"C\" and l.to_status = 'pending'
-                                     and l.at > o.payment_deadline - interval '0.2 seconds'))",
-            )
-            .await?;
-        client.query(&backdated, &[&ids]).await
-    });
+    let backdated = "select o.id from orders o
+             where o.id = any($1)
+               and (o.payment_deadline < (select registered_at from order_book where is_only)
+                    or exists (select from order_log l
+                               where l.order_id = o.id collate \"C\" and l.to_status = 'pending'
+                                 and l.at > o.payment_deadline - interval '0.2 seconds'))";
+    let rows = client.query(backdated, &[&ids]).await?;
     let mut backdated = HashSet::new();
-    for row in rows.await? {
+    for row in rows {
         backdated.extend(OrderId::new(row.try_get("id")?).ok());
     }
     Ok(backdated)

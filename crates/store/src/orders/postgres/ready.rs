@@ -6,7 +6,7 @@ use super::locks::{OrderLocks, arguments};
 use super::payments::{trade_notes, unmatched_payments};
 use super::settle::{close, pay};
 use crate::orders::unfit_columns;
-use crate::sql::{DatabaseClock, query_rows};
+use crate::sql::DatabaseClock;
 use crate::{Actor, StoreError};
 
 /// Runs each statement without orders. This finds faults that concern every order, such as a missing right, table or
@@ -44,7 +44,7 @@ pub(super) async fn closing_problem(client: &Client) -> Result<Option<String>, S
     let statements =
         [(&close::CLOSE, close::columns(&by, None, false)(&[])), (&pay::PAY, pay::columns(&by, None)(&[]))];
     for (statement, columns) in statements {
-        match query_rows(client, &format!("explain {}", **statement), &arguments(&columns)).await {
+        match client.query(&format!("explain {}", **statement), &arguments(&columns)).await.map_err(StoreError::from) {
             Err(StoreError::Refused(problem)) => return Ok(Some(problem)),
             planned => drop(planned?),
         }

@@ -15,7 +15,7 @@ use tokio_postgres::{Error, Row, Statement};
 
 use self::held_rows::{HeldRow, HeldRows};
 use self::pipelined_transaction::{COMMIT, PipelinedTransaction, begin};
-use crate::sql::{DatabaseClock, Failure, is_connection_error};
+use crate::sql::{DatabaseClock, Failure};
 use crate::{ItemReply, StoreError};
 
 /// Arguments of a statement: each is an array with a value per order, or a single value.
@@ -129,7 +129,7 @@ impl OrderLocks {
     /// Runs the statement without orders and rolls it back, which shows whether everything exists that it names, and
     /// may be used.
     pub(super) async fn dry_run(&self, statement: &str, columns: &Columns<'_>) -> Result<(), Failure> {
-        let run = self.client.within(is_connection_error, async |client| {
+        let run = self.client.within(async |client| {
             let lock = client.prepare_cached(LOCK_ORDERS).await?;
             let statement = client.prepare_cached(statement).await?;
             let transaction = client.transaction().await?;
@@ -148,7 +148,7 @@ impl OrderLocks {
         call: &Call<'_, T, C>,
     ) -> Result<RowsAndHeld, Failure> {
         let (ids, columns) = (call.ids(items), (call.columns)(items));
-        let rows = self.client.within(is_connection_error, async |client| {
+        let rows = self.client.within(async |client| {
             let lock = client.prepare_cached(LOCK_ORDERS).await?;
             let statement = client.prepare_cached(call.statement).await?;
             let first = call.prepare_first(client, items).await?;
@@ -210,7 +210,7 @@ impl OrderLocks {
         let wanted = call.ids(items);
         let (mut held, mut blocking) = (Vec::new(), HashSet::new());
         let mut has_locked = false;
-        let rows = self.client.within(is_connection_error, async |client| {
+        let rows = self.client.within(async |client| {
             let lock_orders = client.prepare_cached(LOCK_FREE_ORDERS).await?;
             let lock_stock = client.prepare_cached(LOCK_STOCK).await?;
             let statement = client.prepare_cached(call.statement).await?;

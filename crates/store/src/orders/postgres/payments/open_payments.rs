@@ -2,7 +2,6 @@ use database::Client;
 use order::OrderId;
 
 use crate::StoreError;
-use crate::sql::is_connection_error;
 
 pub(crate) const OPEN_PAYMENTS: &str = include_str!("open_payments.sql");
 
@@ -11,11 +10,7 @@ pub(crate) const OPEN_PAYMENTS: &str = include_str!("open_payments.sql");
 pub(crate) async fn ended_orders(client: &Client, orders_max: usize) -> Result<Vec<OrderId>, StoreError> {
     let count_max = i64::try_from(orders_max).unwrap_or(i64::MAX);
     loop {
-        let rows = client.within(is_connection_error, async |client| {
-            let find = client.prepare_cached(OPEN_PAYMENTS).await?;
-            client.query(&find, &[&count_max]).await
-        });
-        let rows = rows.await?;
+        let rows = client.query(OPEN_PAYMENTS, &[&count_max]).await?;
         let mut orders = Vec::new();
         for row in &rows {
             orders.extend(row.try_get::<_, Option<&str>>("id")?.and_then(|id| OrderId::new(id).ok()));

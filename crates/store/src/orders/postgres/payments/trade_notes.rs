@@ -2,7 +2,7 @@ use std::time::Duration;
 
 use database::Client;
 
-use crate::sql::{agreeing_array, is_connection_error};
+use crate::sql::agreeing_array;
 use crate::{StoreError, TradeFinding, TradeNote};
 
 /// Beginning of the numbers of trades that belong to a combined payment: `combined:PAYMENT:TRADE`.
@@ -44,13 +44,11 @@ fn combined_payment(note: &TradeNote) -> Option<&str> {
 /// Records that the other trades of a combined payment are closed, too, because the gateway closes them together. They
 /// belong to other orders, whose customers need new trades.
 async fn close_combined(client: &Client, note: &TradeNote) -> Result<(), StoreError> {
-    let closed = client.within(is_connection_error, async |client| {
-        let close = "update payments set state = 'closed'
-                     where state = 'open' and trade_no like 'combined:%' and gateway = $1
-                       and trade_no >= $2 and trade_no < rtrim($2, ':') || ';'";
-        client.execute(&client.prepare_cached(close).await?, &[&note.gateway, &combined_payment(note)]).await
-    });
-    Ok(closed.await.map(drop)?)
+    let close = "update payments set state = 'closed'
+                 where state = 'open' and trade_no like 'combined:%' and gateway = $1
+                   and trade_no >= $2 and trade_no < rtrim($2, ':') || ';'";
+    client.execute(close, &[&note.gateway, &combined_payment(note)]).await?;
+    Ok(())
 }
 
 /// Runs the statement without notes, which shows whether notes can be recorded.
@@ -66,9 +64,11 @@ async fn insert(
 ) -> Result<(), StoreError> {
     let [ids, gateways, trade_nos, findings] = columns;
     let next_query_s = next_query.unwrap_or_default().as_secs_f64();
-    let inserted = client.within(is_connection_error, async |client| {
-        let insert = client.prepare_cached(include_str!("trade_notes.sql")).await?;
-        client.execute(&insert, &[ids, gateways, trade_nos, findings, &agreeing_array(), &next_query_s, &exist]).await
-    });
-    Ok(inserted.await.map(drop)?)
+    client
+        .execute(
+            include_str!("trade_notes.sql"),
+            &[ids, gateways, trade_nos, findings, &agreeing_array(), &next_query_s, &exist],
+        )
+        .await?;
+    Ok(())
 }

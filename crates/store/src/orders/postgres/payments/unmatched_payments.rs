@@ -2,7 +2,6 @@ use database::Client;
 use order::is_currency;
 use tokio_postgres::types::ToSql;
 
-use crate::sql::is_connection_error;
 use crate::{StoreError, UnmatchedPayment};
 
 /// Records money that cannot be credited.
@@ -23,7 +22,7 @@ pub(crate) async fn record(client: &Client, payments: &[UnmatchedPayment]) -> Re
     let problems: Vec<String> = payments.iter().map(|payment| clean(&payment.problem)).collect();
     let went_back: Vec<bool> = payments.iter().map(|payment| payment.went_back).collect();
     let reports: Vec<&[u8]> = payments.iter().map(|payment| payment.money.said.as_slice()).collect();
-    let recorded = client.within(is_connection_error, async |client| {
+    let recorded = client.within(async |client| {
         let record = client.prepare_cached(include_str!("unmatched_payments.sql")).await?;
         let columns: [&(dyn ToSql + Sync); 9] =
             [&ids, &gateways, &trade_nos, &transactions, &minors, &currencies, &problems, &reports, &went_back];

@@ -4,7 +4,6 @@ use database::Client;
 use order::{Deadline, OrderId};
 use time::OffsetDateTime;
 
-use crate::sql::is_connection_error;
 use crate::{CloseRequest, StoreError};
 
 /// Record of the closes that Overdue has begun in a shop that does not remember them itself.
@@ -37,37 +36,26 @@ impl BegunCloses {
     }
 
     /// Records that an attempt to close these orders begins.
-    ///
-    /// # Errors
-    /// [`StoreError`] if that cannot be recorded.
     pub async fn begin(&self, requests: &[CloseRequest]) -> Result<Attempt, StoreError> {
         let ids: Vec<&str> = requests.iter().map(|request| request.id.as_str()).collect();
         let deadlines: Vec<OffsetDateTime> = requests.iter().map(|request| request.deadline.instant()).collect();
-        let rows = self.client.within(is_connection_error, async |client| {
-            let begin = "with attempt as materialized (select gen_random_uuid() as id),
-                         begun as (
-                             insert into shop_closes (order_id, attempt, payment_deadline)
-                             select begun.id, attempt.id, deadline
-                             from attempt, unnest($1::text[], $2::timestamptz[]) as begun (id, deadline)
-                         )
-                         select id::text from attempt";
-            client.query_one(&client.prepare_cached(begin).await?, &[&ids, &deadlines]).await
-        });
-        Ok(Attempt(rows.await?.try_get(0)?))
+        let begin = "with attempt as materialized (select gen_random_uuid() as id),
+                     begun as (
+                         insert into shop_closes (order_id, attempt, payment_deadline)
+                         select begun.id, attempt.id, deadline
+                         from attempt, unnest($1::text[], $2::timestamptz[]) as begun (id, deadline)
+                     )
+                     select id::text from attempt";
+        let rows = self.client.query_one(begin, &[&ids, &deadlines]).await?;
+        Ok(Attempt(rows.try_get(0)?))
     }
 
     /// Records that an attempt has not closed these orders.
-    ///
-    /// # Errors
-    /// [`StoreError`] if that cannot be recorded.
     pub async fn abandon(&self, attempt: &Attempt, ids: &[&OrderId]) -> Result<(), StoreError> {
         self.change("delete from shop_closes where order_id = any($1) and attempt::text = $2", ids, Some(attempt)).await
     }
 
     /// Notes that the closes of these orders are recorded. [`BegunCloses::recorded`] returns them later.
-    ///
-    /// # Errors
-    /// [`StoreError`] if that cannot be noted.
     pub async fn finish(&self, ids: &[&OrderId]) -> Result<(), StoreError> {
         let finish =
             "update shop_closes set recorded_at = clock_timestamp() where order_id = any($1) and $2::text is null";
@@ -75,27 +63,19 @@ impl BegunCloses {
     }
 
     /// Returns orders whose close was recorded a minute ago or earlier.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn recorded(&self, orders_max: usize) -> Result<Vec<OrderId>, StoreError> {
         let count_max = i64::try_from(orders_max).unwrap_or(i64::MAX);
-        let rows = self.client.within(is_connection_error, async |client| {
-            let find = "select distinct order_id from shop_closes
-                        where recorded_at < clock_timestamp() - interval '1 minute' limit $1";
-            client.query(&client.prepare_cached(find).await?, &[&count_max]).await
-        });
+        let find = "select distinct order_id from shop_closes
+                    where recorded_at < clock_timestamp() - interval '1 minute' limit $1";
+        let rows = self.client.query(find, &[&count_max]).await?;
         let mut recorded = Vec::new();
-        for row in rows.await? {
+        for row in rows {
             recorded.extend(OrderId::new(row.try_get(0)?).ok());
         }
         Ok(recorded)
     }
 
     /// Deletes all attempts to close these orders, because their closes are recorded.
-    ///
-    /// # Errors
-    /// [`StoreError`] if they cannot be deleted.
     pub async fn forget(&self, ids: &[&OrderId]) -> Result<(), StoreError> {
         self.change("delete from shop_closes where order_id = any($1) and $2::text is null", ids, None).await
     }
@@ -106,26 +86,19 @@ impl BegunCloses {
         }
         let ids: Vec<&str> = ids.iter().map(|id| id.as_str()).collect();
         let attempt = attempt.map(|attempt| &attempt.0);
-        let deleted = self.client.within(is_connection_error, async |client| {
-            client.execute(&client.prepare_cached(statement).await?, &[&ids, &attempt]).await
-        });
-        Ok(deleted.await.map(drop)?)
+        self.client.execute(statement, &[&ids, &attempt]).await?;
+        Ok(())
     }
 
     /// Returns those of these orders that an attempt may have closed.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the attempts cannot be queried.
     pub async fn begun(&self, ids: &[OrderId]) -> Result<HashMap<OrderId, BegunClose>, StoreError> {
         let ids: Vec<&str> = ids.iter().map(OrderId::as_str).collect();
-        let rows = self.client.within(is_connection_error, async |client| {
-            let find = "select order_id, max(payment_deadline),
-                               bool_or(begun_at > clock_timestamp() - $2 * interval '1 second')
-                        from shop_closes where order_id = any($1) and recorded_at is null group by order_id";
-            client.query(&client.prepare_cached(find).await?, &[&ids, &ATTEMPT_S]).await
-        });
+        let find = "select order_id, max(payment_deadline),
+                           bool_or(begun_at > clock_timestamp() - $2 * interval '1 second')
+                    from shop_closes where order_id = any($1) and recorded_at is null group by order_id";
+        let rows = self.client.query(find, &[&ids, &ATTEMPT_S]).await?;
         let mut begun = HashMap::new();
-        for row in rows.await? {
+        for row in rows {
             let close = BegunClose { deadline: Deadline::at(row.try_get(1)?), may_run: row.try_get(2)? };
             begun.extend(OrderId::new(row.try_get(0)?).ok().map(|id| (id, close)));
         }
@@ -133,34 +106,24 @@ impl BegunCloses {
     }
 
     /// Deletes old attempts to close these orders, which are open or paid: none has succeeded.
-    ///
-    /// # Errors
-    /// [`StoreError`] if they cannot be deleted.
     pub async fn forget_failed(&self, ids: &[&OrderId]) -> Result<(), StoreError> {
         if ids.is_empty() {
             return Ok(());
         }
         let ids: Vec<&str> = ids.iter().map(|id| id.as_str()).collect();
-        let deleted = self.client.within(is_connection_error, async |client| {
-            let delete = "delete from shop_closes
-                          where order_id = any($1) and begun_at < clock_timestamp() - $2 * interval '1 second'";
-            client.execute(&client.prepare_cached(delete).await?, &[&ids, &ATTEMPT_S]).await
-        });
-        Ok(deleted.await.map(drop)?)
+        let delete = "delete from shop_closes
+                      where order_id = any($1) and begun_at < clock_timestamp() - $2 * interval '1 second'";
+        self.client.execute(delete, &[&ids, &ATTEMPT_S]).await?;
+        Ok(())
     }
 
     /// Deletes old attempts to close orders whose end is recorded.
-    ///
-    /// # Errors
-    /// [`StoreError`] if they cannot be deleted.
     pub async fn forget_ended(&self) -> Result<(), StoreError> {
-        let deleted = self.client.within(is_connection_error, async |client| {
-            let delete = "delete from shop_closes s using orders o
-                          where o.id = s.order_id and o.status <> 'pending' and s.recorded_at is null
-                            and s.begun_at < clock_timestamp() - $1 * interval '1 second'";
-            client.execute(&client.prepare_cached(delete).await?, &[&ATTEMPT_S]).await
-        });
-        Ok(deleted.await.map(drop)?)
+        let delete = "delete from shop_closes s using orders o
+                      where o.id = s.order_id and o.status <> 'pending' and s.recorded_at is null
+                        and s.begun_at < clock_timestamp() - $1 * interval '1 second'";
+        self.client.execute(delete, &[&ATTEMPT_S]).await?;
+        Ok(())
     }
 
     /// Checks that this user may use the record.
@@ -168,9 +131,6 @@ impl BegunCloses {
     /// # Errors
     /// [`StoreError::Misconfigured`] names a missing right.
     pub async fn ready(&self) -> Result<(), StoreError> {
-        match self.begin(&[]).await {
-            Err(StoreError::Refused(text)) => Err(StoreError::Misconfigured(text)),
-            other => other.map(drop),
-        }
+        self.begin(&[]).await.map(drop).map_err(StoreError::of_all_orders)
     }
 }

@@ -23,7 +23,6 @@ use self::upsert_columns::{ORDERS_MAX, UPSERT, UpsertColumns};
 use super::PostgresStore;
 use super::locks::FirstStatement;
 use super::settle::{REFUNDED_OR_SHARED, close, pay};
-use crate::sql::{is_connection_error, query_rows, query_value};
 use crate::{Actor, CloseRequest, ClosedOrder, OrderStore as _, Payment, PaymentOutcome, StoreError, StoreResult};
 
 /// Table of the rows about remote orders.
@@ -48,16 +47,13 @@ impl RemoteOrderTable {
     }
 
     /// Returns these orders without those whose rows show that they are held since a switch.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the rows cannot be read.
     pub async fn without_held(&self, mut ids: Vec<OrderId>) -> Result<Vec<OrderId>, StoreError> {
         let find =
             "select o.id from order_book b join orders o on o.id = any($1) and o.payment_deadline < b.held_before
                     where b.is_only and o.status = 'pending' and not exists (
                         select from order_log l where l.order_id = o.id and l.at >= b.switched_at)";
         let texts: Vec<&str> = ids.iter().map(OrderId::as_str).collect();
-        let rows = query_rows(&self.store.client, find, &[&texts]).await?;
+        let rows = self.store.client.query(find, &[&texts]).await?;
         let held: HashSet<&str> = rows.iter().map(|row| row.try_get(0)).collect::<Result<_, _>>()?;
         ids.retain(|id| !held.contains(id.as_str()));
         Ok(ids)
@@ -65,22 +61,16 @@ impl RemoteOrderTable {
 
     /// Returns the orders that these payments may revive if the timeout has closed them. Pending ones count, because
     /// they may close before the payment reaches the shop.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the rows cannot be read.
     pub async fn accepting_late(&self, payments: &[Payment]) -> Result<HashSet<OrderId>, StoreError> {
         let ids: Vec<&str> = payments.iter().map(|payment| payment.id.as_str()).collect();
         let paid_at: Vec<Option<OffsetDateTime>> = payments.iter().map(|payment| payment.receipt.paid_at).collect();
         let find = "select overdue_accepts_late($1, $2)";
-        let accepting: Vec<String> = query_value(&self.store.client, find, &[&ids, &paid_at]).await?;
+        let accepting: Vec<String> = self.store.client.query_value(find, &[&ids, &paid_at]).await?;
         Ok(accepting.iter().filter_map(|id| OrderId::new(id).ok()).collect())
     }
 
     /// Inserts and updates rows as the shop's service reports the orders. Existing rows keep their status, which
     /// [`RemoteOrderTable::set_statuses`] changes.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the rows cannot be written.
     pub async fn upsert(&self, orders: &[RemoteOrder]) -> Result<(), StoreError> {
         if orders.is_empty() {
             return self.execute(UPSERT, &UpsertColumns::of(orders).parameters()).await;
@@ -93,9 +83,6 @@ impl RemoteOrderTable {
 
     /// Changes the status of rows from the first to the second, as the shop's service reports it. Rows with another
     /// status stay as they are. The log stores the reason.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the rows cannot be written.
     pub async fn set_statuses(
         &self,
         orders: &[(OrderId, OrderStatus, OrderStatus)],
@@ -110,9 +97,6 @@ impl RemoteOrderTable {
     /// Records payments. The shop has reported how each finds its order: pending (the payment pays it), cancelled (the
     /// payment is late) or paid (by another payment). The row gets that status in the same transaction, so that no
     /// other process can make it a different payment, for example by recording a close.
-    ///
-    /// # Errors
-    /// [`StoreError`] if nothing was recorded, or if the result is unknown.
     pub async fn record_payments(
         &self,
         found: &[(&Payment, OrderStatus)],
@@ -147,41 +131,33 @@ impl RemoteOrderTable {
 
     /// Returns the orders of those payments whose transaction is refunded or pays another trade. Such a payment does
     /// not pay its order, whatever the shop reports.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the payments cannot be queried.
     pub async fn refunded_or_shared(&self, payments: &[Payment]) -> Result<HashSet<OrderId>, StoreError> {
         let texts = |of: fn(&Payment) -> &str| payments.iter().map(of).collect::<Vec<&str>>();
         let (ids, gateways) = (texts(|payment| payment.id.as_str()), texts(|payment| &payment.gateway));
         let (trade_nos, transactions) =
             (texts(|payment| &payment.trade_no), texts(|payment| &payment.receipt.transaction_id));
         let combined: Vec<bool> = payments.iter().map(|payment| payment.receipt.combined).collect();
-        let rows = self.store.client.within(is_connection_error, async |client| {
-            let find = client.prepare_cached(&REFUNDED_OR_SHARED).await?;
-            client.query(&find, &[&ids, &gateways, &trade_nos, &transactions, &combined]).await
-        });
+        let rows = self
+            .store
+            .client
+            .query(&REFUNDED_OR_SHARED, &[&ids, &gateways, &trade_nos, &transactions, &combined])
+            .await?;
         let mut found = HashSet::new();
-        for row in rows.await? {
+        for row in rows {
             found.extend(OrderId::new(row.try_get("id")?).ok());
         }
         Ok(found)
     }
 
     /// Returns the orders of those requests whose idempotency key is recorded, so that the close was made before.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the keys cannot be queried.
     pub async fn recorded_closes(&self, requests: &[CloseRequest]) -> Result<HashSet<OrderId>, StoreError> {
         if requests.is_empty() {
             return Ok(HashSet::new());
         }
         let keys: Vec<String> = requests.iter().map(CloseRequest::idempotency_key).collect();
-        let rows = self.store.client.within(is_connection_error, async |client| {
-            let find = client.prepare_cached("select key from idempotency_keys where key = any($1)").await?;
-            client.query(&find, &[&keys]).await
-        });
+        let rows = self.store.client.query("select key from idempotency_keys where key = any($1)", &[&keys]).await?;
         let mut recorded = HashSet::new();
-        for row in rows.await? {
+        for row in rows {
             recorded.insert(row.try_get::<_, String>("key")?);
         }
         let requests = requests.iter().zip(&keys).filter(|(_, key)| recorded.contains(*key));
@@ -189,9 +165,6 @@ impl RemoteOrderTable {
     }
 
     /// Records payments that the shop had recorded before it ended their orders. The shop refunds them itself.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the rows cannot be written.
     pub async fn record_paid_then_cancelled(&self, payments: &[&Payment]) -> Result<(), StoreError> {
         if payments.is_empty() {
             return Ok(());
@@ -207,9 +180,6 @@ impl RemoteOrderTable {
     }
 
     /// Publishes an event for each of these payments, unless that was done before. The shop has not recorded them.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the events cannot be written.
     pub async fn announce_unrecorded(&self, payments: &[&Payment]) -> Result<(), StoreError> {
         if payments.is_empty() {
             return Ok(());
@@ -225,9 +195,6 @@ impl RemoteOrderTable {
     }
 
     /// Returns the transactions by which these orders were paid, for those whose rows are paid.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the rows cannot be queried.
     pub async fn paying_transactions(
         &self,
         ids: impl Iterator<Item = &OrderId>,
@@ -236,12 +203,10 @@ impl RemoteOrderTable {
         if ids.is_empty() {
             return Ok(HashMap::new());
         }
-        let rows = self.store.client.within(is_connection_error, async |client| {
-            let find = "select id, transaction_id from orders where id = any($1) and status = 'paid' and transaction_id is not null";
-            client.query(&client.prepare_cached(find).await?, &[&ids]).await
-        });
+        let find = "select id, transaction_id from orders where id = any($1) and status = 'paid' and transaction_id is not null";
+        let rows = self.store.client.query(find, &[&ids]).await?;
         let mut paid = HashMap::new();
-        for row in rows.await? {
+        for row in rows {
             let transaction = row.try_get("transaction_id")?;
             paid.extend(OrderId::new(row.try_get("id")?).ok().map(|id| (id, transaction)));
         }
@@ -259,17 +224,11 @@ impl RemoteOrderTable {
             self.change_statuses(&[], "").await?;
             self.refunded_or_shared(&[]).await.map(drop)
         };
-        match tried.await {
-            Err(StoreError::Refused(text)) => Err(StoreError::Misconfigured(text)),
-            other => other.map(|()| time),
-        }
+        tried.await.map(|()| time).map_err(StoreError::of_all_orders)
     }
 
     /// Records that the shop's service has closed these orders, with log, event and the next query of their trades.
     /// Each close is recorded once.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the rows cannot be written.
     pub async fn record_closes(
         &self,
         requests: &[CloseRequest],
@@ -287,9 +246,7 @@ impl RemoteOrderTable {
     }
 
     async fn execute(&self, statement: &str, columns: &[&(dyn ToSql + Sync)]) -> Result<(), StoreError> {
-        let executed = self.store.client.within(is_connection_error, async |client| {
-            client.execute(&client.prepare_cached(statement).await?, columns).await
-        });
-        Ok(executed.await.map(drop)?)
+        self.store.client.execute(statement, columns).await?;
+        Ok(())
     }
 }

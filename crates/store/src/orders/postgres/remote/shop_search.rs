@@ -6,7 +6,6 @@ use time::OffsetDateTime;
 use tokio_postgres::types::ToSql;
 
 use super::{ORDERS_MAX, RemoteOrder, UPSERT, UpsertColumns};
-use crate::sql::{is_connection_error, query_rows};
 use crate::{PageCursor, StoreError};
 
 /// Record of the search for orders in the tables of a shop: its position, and the orders that it has found.
@@ -52,9 +51,6 @@ impl ShopSearch {
     }
 
     /// Returns the state of the search.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn state(&self) -> Result<SearchState, StoreError> {
         let rows = self
             .query("select searched_to, old_before, shop_away_since is not null as is_away from order_book", &[])
@@ -65,9 +61,6 @@ impl ShopSearch {
     }
 
     /// Records that the shop's database fails, or works again.
-    ///
-    /// # Errors
-    /// [`StoreError`] if that cannot be recorded.
     pub async fn record_outage(&self, problem: Option<&str>) -> Result<(), StoreError> {
         let record = "update order_book
                       set shop_problem = $1,
@@ -77,9 +70,6 @@ impl ShopSearch {
     }
 
     /// Returns the failure of the database with the shop's orders, or `None` if it works or there is none.
-    ///
-    /// # Errors
-    /// [`StoreError`] if Overdue's own database cannot be queried.
     pub async fn outage(&self) -> Result<Option<ShopOutage>, StoreError> {
         let find = "select shop_away_since, shop_problem from order_book where shop_away_since is not null";
         let rows = self.query(find, &[]).await?;
@@ -89,9 +79,6 @@ impl ShopSearch {
     }
 
     /// Begins the first search at this position. Orders that are overdue already stay open until the operator decides.
-    ///
-    /// # Errors
-    /// [`StoreError`] if that cannot be recorded.
     pub async fn begin(&self, position: &str) -> Result<(), StoreError> {
         let begin = "update order_book set searched_to = $1, old_before = coalesce(old_before, clock_timestamp())
                      where searched_to is null";
@@ -99,11 +86,8 @@ impl ShopSearch {
     }
 
     /// Records orders that Overdue did not know, their timeouts, and the position of the search, all in one transaction.
-    ///
-    /// # Errors
-    /// [`StoreError`] if they cannot be recorded.
     pub async fn record(&self, orders: &[RemoteOrder], position: Option<&str>) -> Result<(), StoreError> {
-        let recorded = self.client.within(is_connection_error, async |client| {
+        let recorded = self.client.within(async |client| {
             let transaction = client.transaction().await?;
             for part in orders.chunks(ORDERS_MAX) {
                 let columns = UpsertColumns::of(part);
@@ -123,18 +107,12 @@ impl ShopSearch {
     }
 
     /// Records how many orders wait for a decision of the operator.
-    ///
-    /// # Errors
-    /// [`StoreError`] if that cannot be recorded.
     pub async fn record_old(&self, count: i64) -> Result<(), StoreError> {
         let set = "update order_book set old_orders = $1 where old_orders is distinct from $1";
         self.query(set, &[&count]).await.map(drop)
     }
 
     /// Returns status and deadline of those of these orders that Overdue knows.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn known(&self, ids: &[&OrderId]) -> Result<HashMap<OrderId, (OrderStatus, Deadline)>, StoreError> {
         let ids: Vec<&str> = ids.iter().map(|id| id.as_str()).collect();
         let find = "select id, status::text as status, payment_deadline from orders where id = any($1)";
@@ -150,9 +128,6 @@ impl ShopSearch {
     }
 
     /// Returns pending orders after this one, by their deadline, and the last of them if there may be more.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn pending(
         &self,
         after: Option<&PageCursor>,
@@ -174,9 +149,6 @@ impl ShopSearch {
     }
 
     /// Returns the first pending orders that are due after one time and not after another, by their deadline.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the database cannot be queried.
     pub async fn due_between(
         &self,
         after: OffsetDateTime,
@@ -195,7 +167,7 @@ impl ShopSearch {
         statement: &str,
         parameters: &[&(dyn ToSql + Sync)],
     ) -> Result<Vec<tokio_postgres::Row>, StoreError> {
-        query_rows(&self.client, statement, parameters).await
+        Ok(self.client.query(statement, parameters).await?)
     }
 }
 
