@@ -8,8 +8,8 @@ use axum::response::{IntoResponse, Response};
 use http::HeaderMap;
 use http::header::AUTHORIZATION;
 
-use crate::problem::{Problem, ProblemKind};
 use crate::service::OrderService;
+use crate::{Problem, ProblemKind};
 
 /// Delay of the response to a wrong token when wrong ones keep coming, so that nobody can guess quickly.
 const WRONG_TOKEN_DELAY: Duration = Duration::from_secs(1);
@@ -18,7 +18,7 @@ const WRONG_TOKEN_DELAY: Duration = Duration::from_secs(1);
 /// web pages in a browser on it.
 pub(crate) async fn admit(State(service): State<Arc<OrderService>>, request: Request, next: Next) -> Response {
     let Some(token) = &service.token else {
-        return match foreign(request.headers()) {
+        return match why_not_local(request.headers()) {
             None => next.run(request).await,
             Some(detail) => Problem::new(ProblemKind::ForeignOrigin, detail).into_response(),
         };
@@ -38,7 +38,7 @@ pub(crate) async fn admit(State(service): State<Arc<OrderService>>, request: Req
 
 /// Returns the reason why a request does not come from a program on this machine. A browser reveals itself by the
 /// headers that name the web page and the host of the URL.
-fn foreign(headers: &HeaderMap) -> Option<String> {
+fn why_not_local(headers: &HeaderMap) -> Option<String> {
     let text = |name: &str| headers.get(name).map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned());
     let host = text("host").unwrap_or_default();
     if !is_loopback(&host) {
@@ -47,9 +47,9 @@ fn foreign(headers: &HeaderMap) -> Option<String> {
             host.chars().take(100).collect::<String>()
         ));
     }
-    let page = text("origin").filter(|origin| origin.split_once("://").is_none_or(|(_, from)| from != host));
-    let elsewhere = text("sec-fetch-site").is_some_and(|site| site != "same-origin" && site != "none");
-    (page.is_some() || elsewhere).then(|| {
+    let other_origin = text("origin").filter(|origin| origin.split_once("://").is_none_or(|(_, from)| from != host));
+    let is_cross_site = text("sec-fetch-site").is_some_and(|site| site != "same-origin" && site != "none");
+    (other_origin.is_some() || is_cross_site).then(|| {
         "without a token (OVERDUE_API_TOKEN) Overdue rejects requests from web pages of other sites".to_owned()
     })
 }
@@ -93,7 +93,7 @@ mod tests {
             &[("host", "[::1]")],
             &[("host", "127.9.9.9:1"), ("sec-fetch-site", "same-origin"), ("origin", "http://127.9.9.9:1")],
         ] {
-            assert_eq!(foreign(&headers(ours)), None, "{ours:?}");
+            assert_eq!(why_not_local(&headers(ours)), None, "{ours:?}");
         }
         for theirs in [
             &[][..],
@@ -104,7 +104,7 @@ mod tests {
             &[("host", "localhost"), ("origin", "null")],
             &[("host", "localhost"), ("sec-fetch-site", "cross-site")],
         ] {
-            assert!(foreign(&headers(theirs)).is_some(), "{theirs:?}");
+            assert!(why_not_local(&headers(theirs)).is_some(), "{theirs:?}");
         }
     }
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use order::{Deadline, LatePayments, OrderId, ReminderTimes};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::value::RawValue;
+use shop::{Item, TimelineEntry};
 use time::OffsetDateTime;
 
 /// Order to be created.
@@ -111,90 +112,6 @@ pub(crate) struct Extend {
     pub(crate) operator: Option<String>,
 }
 
-/// Quantity of one SKU.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct Item {
-    /// Stock-keeping unit.
-    #[cfg_attr(test, schema(min_length = 1))]
-    pub sku: String,
-    /// Quantity; at least 1.
-    #[cfg_attr(test, schema(minimum = 1))]
-    pub quantity: i64,
-}
-
-/// Order with its payments, items and log.
-#[derive(Debug, Clone, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct OrderView {
-    /// ID of the order.
-    pub id: String,
-    /// Status: `pending`, `paid`, `cancelled` or `closed`. A shop's own tables may have other ones.
-    pub status: String,
-    /// Amount in the smallest unit of the currency.
-    pub amount_minor: i64,
-    /// ISO 4217 code of the currency.
-    pub currency: String,
-    /// Payment deadline; null if the order has none.
-    pub payment_deadline: Option<String>,
-    /// True if the order is still pending although its deadline has passed. Overdue will soon close it, or record its
-    /// payment.
-    pub overdue: bool,
-    /// Time of creation.
-    pub created_at: String,
-    /// Time of payment.
-    pub paid_at: Option<String>,
-    /// Time at which the order was closed.
-    pub closed_at: Option<String>,
-    /// ID of the payment at the gateway.
-    pub transaction_id: Option<String>,
-    /// Attempts to pay the order at gateways, oldest first.
-    pub payments: Vec<PaymentView>,
-    /// Ordered items.
-    pub items: Vec<Item>,
-    /// Changes of the order's status, oldest first.
-    pub log: Vec<LogEntry>,
-}
-
-/// Attempt to pay an order at a gateway.
-#[derive(Debug, Clone, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct PaymentView {
-    /// Name of the gateway.
-    pub gateway: String,
-    /// Number of the trade at the gateway.
-    pub trade_no: String,
-    /// Progress of creating the trade at the gateway: `none` (the gateway was not called), `attempted` (it may have
-    /// been called) or `created` (it has confirmed the trade).
-    pub prepay: String,
-    /// State of the payment: `open`, `paid` or `closed`.
-    pub state: String,
-    /// ID that the gateway gave the payment; null if the trade was not paid.
-    pub transaction_id: Option<String>,
-    /// State of the refund, if the payment is refunded: `requested`, `processing`, `succeeded` or `needs_person`.
-    pub refund: Option<String>,
-}
-
-/// Entry in the log of an order.
-#[derive(Debug, Clone, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct LogEntry {
-    /// Time of the change, by the database's clock.
-    pub at: String,
-    /// Status before the change; null for the creation.
-    pub from: Option<String>,
-    /// Status after the change.
-    pub to: String,
-    /// Reason for the change.
-    pub reason: String,
-    /// Part of Overdue, or service, that made the change.
-    pub actor: String,
-    /// Role of the person who requested the change, such as `merchant`, `customer` or `support`.
-    pub operator_type: Option<String>,
-    /// Person who requested the change.
-    pub operator: Option<String>,
-}
-
 /// History of an order.
 #[derive(Debug, Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
@@ -202,23 +119,6 @@ pub(crate) struct Timeline {
     pub(crate) order_id: String,
     /// Entries, oldest first.
     pub(crate) entries: Vec<TimelineEntry>,
-}
-
-/// Entry in the history of an order.
-#[derive(Debug, Clone, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct TimelineEntry {
-    /// Time of the entry, by the database's clock.
-    pub at: String,
-    /// Type of the entry: `created`, `deadline moved`, `paid`, `cancelled`, `closed`, `refund recorded`, `refund
-    /// succeeded`, `trade not found`, `timer armed`, `timer fired` or `timer cancelled`.
-    pub what: String,
-    /// Reason or further details.
-    pub detail: String,
-    /// Part of Overdue, service or gateway that caused the entry; `timers` for a timer.
-    pub actor: String,
-    /// Person who requested the change, if there was one, such as `merchant alice`.
-    pub operator: Option<String>,
 }
 
 /// Timer to be armed. Either `due_at` or `after_s` is required.
@@ -290,56 +190,14 @@ impl CreateOrder {
 
     /// Converts the request for the order service.
     pub(crate) fn into_new(self, id: OrderId) -> shop::NewOrder {
-        let item = |Item { sku, quantity }| shop::Item { sku, quantity };
         shop::NewOrder {
             id,
             amount_minor: self.amount_minor,
             currency: self.currency,
-            items: self.items.into_iter().map(item).collect(),
+            items: self.items,
             gateway: self.gateway,
             payment_timeout: self.payment_timeout_s.map_or(PAYMENT_TIMEOUT, Duration::from_secs),
         }
-    }
-}
-
-impl From<shop::OrderView> for OrderView {
-    fn from(view: shop::OrderView) -> Self {
-        Self {
-            id: view.id.to_string(),
-            status: view.status,
-            amount_minor: view.amount_minor,
-            currency: view.currency,
-            payment_deadline: view.has_deadline.then(|| text(view.payment_deadline)),
-            overdue: view.overdue,
-            created_at: text(view.created_at),
-            paid_at: view.paid_at.map(text),
-            closed_at: view.closed_at.map(text),
-            transaction_id: view.transaction_id,
-            payments: view.payments.into_iter().map(PaymentView::from).collect(),
-            items: view.items.into_iter().map(|shop::Item { sku, quantity }| Item { sku, quantity }).collect(),
-            log: view.log.into_iter().map(LogEntry::from).collect(),
-        }
-    }
-}
-
-impl From<shop::PaymentView> for PaymentView {
-    fn from(view: shop::PaymentView) -> Self {
-        let shop::PaymentView { gateway, trade_no, prepay, state, transaction_id, refund, .. } = view;
-        Self { gateway, trade_no, prepay, state, transaction_id, refund }
-    }
-}
-
-impl From<shop::LogRow> for LogEntry {
-    fn from(row: shop::LogRow) -> Self {
-        let shop::LogRow { at, from_status, to_status, reason, actor, operator_type, operator } = row;
-        Self { at: text(at), from: from_status, to: to_status, reason, actor, operator_type, operator }
-    }
-}
-
-impl From<shop::TimelineEntry> for TimelineEntry {
-    fn from(entry: shop::TimelineEntry) -> Self {
-        let shop::TimelineEntry { at, what, detail, actor, operator } = entry;
-        Self { at: text(at), what, detail, actor, operator }
     }
 }
 

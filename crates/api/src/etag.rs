@@ -7,51 +7,47 @@ use http::{HeaderMap, StatusCode};
 use serde::Serialize;
 use sha2::{Digest, Sha256};
 
+use crate::input::header_list;
+
 /// Number of bytes of the digest that are enough to distinguish two states of an order.
 const TAG_BYTES: usize = 16;
 
 /// Caches may store the response, but must revalidate it each time, because an order may be paid at any moment.
-const ASK_FIRST: &str = "private, no-cache";
+const REVALIDATE: &str = "private, no-cache";
 
 /// Returns this body with an entity tag computed from it, or status 304 without a body if the client already has it
 /// (<https://www.rfc-editor.org/rfc/rfc9110#section-13.1.2>).
-pub(crate) fn tagged(asked: &HeaderMap, body: &impl Serialize) -> Response {
-    let body = text(body);
+pub(crate) fn tagged(request: &HeaderMap, body: &impl Serialize) -> Response {
+    let body = json_line(body);
     let tag = format!("\"{}\"", HEXLOWER.encode(&Sha256::digest(body.as_bytes())[..TAG_BYTES]));
-    answer(asked, &tag, body)
+    tagged_as(request, &tag, body)
 }
 
-/// Returns this body with the given entity tag, or status 304 if the client already has it.
-pub(crate) fn tagged_as(asked: &HeaderMap, tag: &str, body: &impl Serialize) -> Response {
-    answer(asked, tag, text(body))
-}
-
-/// Returns true if the request has an `If-Match` header that does not match this tag
-/// (<https://www.rfc-editor.org/rfc/rfc9110#section-13.1.1>). `None` means that the resource does not exist yet.
-pub(crate) fn fails_if_match(asked: &HeaderMap, tag: Option<&str>) -> bool {
-    let values: Vec<&str> = asked.get_all(IF_MATCH).iter().filter_map(|value| value.to_str().ok()).collect();
-    let mut tags = values.iter().flat_map(|value| value.split(',')).map(str::trim);
-    asked.contains_key(IF_MATCH) && !tags.any(|wanted| tag.is_some() && (wanted == "*" || Some(wanted) == tag))
-}
-
-/// Serialises a body, with a line end for people who read it in a terminal.
-fn text(body: &impl Serialize) -> String {
-    serde_json::to_string(body).unwrap_or_default() + "\n"
-}
-
-fn answer(asked: &HeaderMap, tag: &str, body: String) -> Response {
-    let headers = [(ETAG, tag), (CACHE_CONTROL, ASK_FIRST)];
-    match matches_if_none_match(asked, tag) {
+/// Returns this JSON body with the given entity tag, or status 304 if the client already has it.
+pub(crate) fn tagged_as(request: &HeaderMap, tag: &str, body: String) -> Response {
+    let headers = [(ETAG, tag), (CACHE_CONTROL, REVALIDATE)];
+    match matches_if_none_match(request, tag) {
         true => (StatusCode::NOT_MODIFIED, headers).into_response(),
         false => (headers, [(CONTENT_TYPE, "application/json")], body).into_response(),
     }
 }
 
+/// Serialises a body, with a line end for people who read it in a terminal.
+pub(crate) fn json_line(body: &impl Serialize) -> String {
+    serde_json::to_string(body).unwrap_or_default() + "\n"
+}
+
+/// Returns true if the request has an `If-Match` header that does not match this tag
+/// (<https://www.rfc-editor.org/rfc/rfc9110#section-13.1.1>). `None` means that the resource does not exist yet.
+pub(crate) fn fails_if_match(request: &HeaderMap, tag: Option<&str>) -> bool {
+    let matches = |tag: &str| header_list(request, IF_MATCH).any(|listed| listed == "*" || listed == tag);
+    request.contains_key(IF_MATCH) && !tag.is_some_and(matches)
+}
+
 /// Returns true if `If-None-Match` matches this tag. The comparison is weak, as the RFC demands here.
-pub(crate) fn matches_if_none_match(asked: &HeaderMap, tag: &str) -> bool {
-    let values = asked.get_all(IF_NONE_MATCH).iter().filter_map(|value| value.to_str().ok());
-    let mut tags = values.flat_map(|value| value.split(',')).map(str::trim);
-    tags.any(|own| own == "*" || own.strip_prefix("W/").unwrap_or(own) == tag)
+pub(crate) fn matches_if_none_match(request: &HeaderMap, tag: &str) -> bool {
+    header_list(request, IF_NONE_MATCH)
+        .any(|listed| listed == "*" || listed.strip_prefix("W/").unwrap_or(listed) == tag)
 }
 
 #[cfg(test)]

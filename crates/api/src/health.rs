@@ -1,3 +1,4 @@
+use std::fmt::Display;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -9,7 +10,7 @@ use futures_util::future::BoxFuture;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 
-use crate::problem::{Problem, ProblemKind};
+use crate::{Problem, ProblemKind};
 
 /// Checks if the servers that a process needs respond, and if it can do its work with them.
 pub struct Readiness {
@@ -37,7 +38,7 @@ pub type ServerCheck = Box<dyn Fn() -> BoxFuture<'static, Option<String>> + Send
 const RESULT_VALID_FOR: Duration = Duration::from_secs(3);
 
 /// Maximum time that a server may take to respond.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl Readiness {
     /// Creates the check for a process that needs this database, and this broker, if any. `checks` report further
@@ -55,35 +56,33 @@ impl Readiness {
 
     async fn check(&self) -> Result<(), String> {
         let ReadinessState { broker, last } = &mut *self.state.lock().await;
-        match &*last {
-            Some((at, result)) if at.elapsed() < RESULT_VALID_FOR => result.clone(),
-            _ => {
-                let result = self.check_servers(broker.as_mut()).await;
-                *last = Some((Instant::now(), result.clone()));
-                result
-            }
+        if let Some((_, result)) = last.as_ref().filter(|(at, _)| at.elapsed() < RESULT_VALID_FOR) {
+            return result.clone();
         }
+        let result = self.check_servers(broker.as_mut()).await;
+        *last = Some((Instant::now(), result.clone()));
+        result
     }
 
     async fn check_servers(&self, broker: Option<&mut BrokerProbe>) -> Result<(), String> {
-        let silent = |server: &str| format!("the {server} does not respond");
-        let database = timeout(ANSWER_TIMEOUT, self.database.probe()).await;
-        database.map_err(|_| silent("database"))?.map_err(|error| format!("database: {error}"))?;
-        let clocks = timeout(ANSWER_TIMEOUT, store::clock_difference(&self.database)).await;
-        let clocks = clocks.map_err(|_| silent("database"))?.map_err(|error| format!("database: {error}"))?;
-        if let Some(difference) = clocks {
+        probe("database", self.database.probe()).await?;
+        if let Some(difference) = probe("database", store::clock_difference(&self.database)).await? {
             return Err(difference.to_string());
         }
         if let Some(broker) = broker {
-            let ready = timeout(ANSWER_TIMEOUT, broker.check()).await;
-            ready.map_err(|_| silent("broker"))?.map_err(|error| format!("broker: {error}"))?;
+            probe("broker", broker.check()).await?;
         }
         if let Some((name, check)) = &self.server {
-            let problem = timeout(ANSWER_TIMEOUT, check()).await.map_err(|_| silent(name))?;
-            problem.map_or(Ok(()), |problem| Err(format!("{name}: {problem}")))?;
+            probe(name, async { check().await.map_or(Ok(()), Err) }).await?;
         }
         self.checks.iter().find_map(|check| check()).map_or(Ok(()), Err)
     }
+}
+
+/// Runs a query with a time limit. The error names the server.
+async fn probe<T>(server: &str, query: impl Future<Output = Result<T, impl Display>>) -> Result<T, String> {
+    let response = timeout(RESPONSE_TIMEOUT, query).await.map_err(|_| format!("the {server} does not respond"))?;
+    response.map_err(|error| format!("{server}: {error}"))
 }
 
 /// Returns 200 if the process is running.

@@ -8,26 +8,27 @@ use axum::response::{IntoResponse, Response};
 use data_encoding::HEXLOWER;
 use database::SqlxPool;
 use http::header::CONTENT_TYPE;
-use http::{HeaderMap, HeaderValue, StatusCode};
+use http::{HeaderMap, StatusCode};
 use serde::Serialize;
 use sha2::{Digest, Sha256};
 use shop::{Claim, Request, abandon_request, claim_request, finish_request};
 
-use crate::problem::{PROBLEM_JSON, Problem, ProblemKind};
+use crate::problem::PROBLEM_JSON;
+use crate::{Problem, ProblemKind};
 
 /// Response that can be stored: a status and a JSON body.
-pub(crate) struct Answer {
+pub(crate) struct JsonResponse {
     status: StatusCode,
     body: String,
 }
 
-impl Answer {
+impl JsonResponse {
     pub(crate) fn new(status: StatusCode, body: &impl Serialize) -> Self {
         Self { status, body: serde_json::to_string(body).unwrap_or_default() }
     }
 }
 
-impl IntoResponse for Answer {
+impl IntoResponse for JsonResponse {
     fn into_response(self) -> Response {
         let kind = if self.status.as_u16() < 400 { "application/json" } else { PROBLEM_JSON };
         // The line end is for people who read the response in a terminal.
@@ -44,7 +45,7 @@ pub(crate) const KEY_BYTES_MAX: usize = 255;
 
 /// Runs `work` once per key, or each time if there is no key. `work` gets the request, so that it can mark it as done
 /// in its own transaction.
-pub(crate) async fn once<F: Future<Output = Result<Answer, Problem>>>(
+pub(crate) async fn once<F: Future<Output = Result<JsonResponse, Problem>>>(
     pool: &SqlxPool,
     headers: &HeaderMap,
     target: &str,
@@ -58,9 +59,7 @@ pub(crate) async fn once<F: Future<Output = Result<Answer, Problem>>>(
         Claim::Claimed(request) => request,
         Claim::Done { status, body } => {
             let status = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-            let mut response = Answer { status, body }.into_response();
-            response.headers_mut().insert("idempotent-replayed", HeaderValue::from_static("true"));
-            return Ok(response);
+            return Ok(([("idempotent-replayed", "true")], JsonResponse { status, body }).into_response());
         }
         Claim::InFlight => {
             let detail = "a request with this Idempotency-Key is still in progress; try again later";
@@ -71,28 +70,23 @@ pub(crate) async fn once<F: Future<Output = Result<Answer, Problem>>>(
             return Err(Problem::new(ProblemKind::IdempotencyKeyReused, detail));
         }
     };
-    let answer = match work(Some(request.clone())).await {
+    let response = match work(Some(request.clone())).await {
         // The request changed nothing, so the next one with this key may try again.
-        Err(problem) if problem.is_passing() => {
+        Err(problem) if problem.status().is_server_error() => {
             abandon_request(&mut *pool.get().await?, &request).await?;
             return Err(problem);
         }
-        Err(problem) => Answer { status: problem.status(), body: problem.body() },
-        Ok(answer) => answer,
+        Err(problem) => JsonResponse::new(problem.status(), &problem),
+        Ok(response) => response,
     };
-    finish_request(&mut *pool.get().await?, &request, answer.status.as_u16(), &answer.body).await?;
-    Ok(answer.into_response())
+    finish_request(&mut *pool.get().await?, &request, response.status.as_u16(), &response.body).await?;
+    Ok(response.into_response())
 }
 
 /// Returns an error if the request has no key, for requests that must not be repeated by accident.
 pub(crate) fn require_key(headers: &HeaderMap) -> Result<(), Problem> {
-    match key(headers)? {
-        Some(_) => Ok(()),
-        None => Err(Problem::new(
-            ProblemKind::IdempotencyKeyMissing,
-            "this request needs the header Idempotency-Key: a unique value for each new request, such as a UUID",
-        )),
-    }
+    let detail = "this request needs the header Idempotency-Key: a unique value for each new request, such as a UUID";
+    key(headers)?.map(drop).ok_or_else(|| Problem::new(ProblemKind::IdempotencyKeyMissing, detail))
 }
 
 /// Returns the key of a request. The draft requires quotes around it, but many clients omit them.
@@ -111,15 +105,13 @@ fn key(headers: &HeaderMap) -> Result<Option<String>, Problem> {
 }
 
 fn fingerprint(target: &str, body: &[u8]) -> String {
-    let mut hash = Sha256::new();
-    hash.update(target.as_bytes());
-    hash.update([0]);
-    hash.update(body);
-    HEXLOWER.encode(&hash.finalize())
+    HEXLOWER.encode(&Sha256::new().chain_update(target).chain_update([0]).chain_update(body).finalize())
 }
 
 #[cfg(test)]
 mod tests {
+    use http::HeaderValue;
+
     use super::*;
 
     #[test]

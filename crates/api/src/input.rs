@@ -1,3 +1,4 @@
+use std::fmt::Display;
 use std::sync::Arc;
 
 use axum::extract::{FromRequestParts, Path, Request};
@@ -5,12 +6,13 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use http::header::CONTENT_TYPE;
 use http::request::Parts;
+use http::{HeaderMap, HeaderName};
 use hyper::body::Body as _;
 use order::{Operator, OrderId, TimerId};
 use serde::de::DeserializeOwned;
 
-use crate::problem::{Problem, ProblemKind};
 use crate::service::OrderService;
+use crate::{Problem, ProblemKind};
 
 /// Maximum length of a text that is kept in the log.
 pub(crate) const TEXT_CHARACTERS_MAX: usize = 500;
@@ -40,15 +42,15 @@ pub(crate) fn order_id(text: &str) -> Result<OrderId, Problem> {
 pub(crate) struct PathOrder(pub(crate) OrderId);
 
 /// Any other single name from the path.
-pub(crate) struct PathWord(pub(crate) String);
+pub(crate) struct PathSegment(pub(crate) String);
 
-impl<S: Send + Sync> FromRequestParts<S> for PathWord {
+impl<S: Send + Sync> FromRequestParts<S> for PathSegment {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, Problem> {
-        let word = Path::<String>::from_request_parts(parts, state).await;
-        let not_text = |_| Problem::new(ProblemKind::IllegalOrderId, "the path is not valid UTF-8").nothing_there();
-        word.map(|Path(word)| Self(word)).map_err(not_text)
+        let segment = Path::<String>::from_request_parts(parts, state).await;
+        let not_text = |_| Problem::new(ProblemKind::IllegalOrderId, "the path is not valid UTF-8").with_status_404();
+        segment.map(|Path(segment)| Self(segment)).map_err(not_text)
     }
 }
 
@@ -56,8 +58,8 @@ impl FromRequestParts<Arc<OrderService>> for PathOrder {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, service: &Arc<OrderService>) -> Result<Self, Problem> {
-        let PathWord(word) = PathWord::from_request_parts(parts, service).await?;
-        let id = order_id(&word)?;
+        let PathSegment(segment) = PathSegment::from_request_parts(parts, service).await?;
+        let id = order_id(&segment)?;
         if id.other_spellings().is_empty() {
             return Ok(Self(id));
         }
@@ -73,9 +75,9 @@ impl<S: Send + Sync> FromRequestParts<S> for PathTimer {
 
     async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, Problem> {
         let illegal = |detail: String| Problem::new(ProblemKind::IllegalTimer, detail);
-        let words = Path::<(String, String)>::from_request_parts(parts, state).await;
+        let segments = Path::<(String, String)>::from_request_parts(parts, state).await;
         let Path((kind, subject)) =
-            words.map_err(|_| illegal("the path is not valid UTF-8".to_owned()).nothing_there())?;
+            segments.map_err(|_| illegal("the path is not valid UTF-8".to_owned()).with_status_404())?;
         if matches!(subject.as_str(), "." | "..") {
             return Err(illegal(format!("{subject:?} cannot be part of a URL: a subject must not be one or two dots")));
         }
@@ -97,6 +99,12 @@ pub(crate) async fn require_json(request: Request, next: Next) -> Response {
     Problem::new(ProblemKind::UnsupportedMediaType, detail).into_response()
 }
 
+/// Returns the elements of a header whose values are separated by commas.
+pub(crate) fn header_list(headers: &HeaderMap, name: HeaderName) -> impl Iterator<Item = &str> {
+    let values = headers.get_all(name).into_iter().filter_map(|value| value.to_str().ok());
+    values.flat_map(|value| value.split(',')).map(str::trim)
+}
+
 /// Checks the operator of a request. Role and name must be given together, or not at all.
 pub(crate) fn operator(kind: Option<String>, name: Option<String>) -> Result<Option<Operator>, Problem> {
     match (kind, name) {
@@ -112,11 +120,11 @@ pub(crate) fn operator(kind: Option<String>, name: Option<String>) -> Result<Opt
 pub(crate) fn text(name: &str, value: String) -> Result<String, Problem> {
     let length = value.chars().count();
     if value.trim().is_empty() || length > TEXT_CHARACTERS_MAX || value.chars().any(char::is_control) {
-        return Err(invalid(&format!("{name} must have 1 to {TEXT_CHARACTERS_MAX} characters on one line")));
+        return Err(invalid(format!("{name} must have 1 to {TEXT_CHARACTERS_MAX} characters on one line")));
     }
     Ok(value)
 }
 
-pub(crate) fn invalid(detail: &str) -> Problem {
-    Problem::new(ProblemKind::InvalidRequest, detail)
+pub(crate) fn invalid(detail: impl Display) -> Problem {
+    Problem::new(ProblemKind::InvalidRequest, detail.to_string())
 }

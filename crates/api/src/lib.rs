@@ -5,7 +5,6 @@
 
 mod auth;
 mod body;
-mod change;
 mod changes;
 mod client_timeout;
 #[cfg(test)]
@@ -23,6 +22,7 @@ mod orders;
 mod parameters;
 mod prefix;
 mod problem;
+mod problem_kind;
 mod replica;
 mod router;
 mod server;
@@ -30,16 +30,18 @@ mod service;
 mod stored_responses;
 mod timers;
 mod token;
+mod transaction;
 
 pub use axum::Router;
-pub use body::{Item, LogEntry, OrderView, PaymentView, TimelineEntry, TimerList, TimerView};
+pub use body::{TimerList, TimerView};
 pub use health::{Readiness, ReadinessCheck, ServerCheck};
 pub use metrics::Metrics;
 pub use openapi::openapi;
-pub use problem::{Problem, ProblemKind};
+pub use problem::Problem;
+pub use problem_kind::ProblemKind;
 pub use replica::Replica;
 pub use router::router;
 pub use server::{Listener, serve, serve_not_ready};
 pub use service::{Monitoring, OrderService};
-pub use stored_responses::delete_old_answers;
+pub use stored_responses::delete_old_responses;
 pub use token::{BadToken, Token};

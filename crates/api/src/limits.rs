@@ -14,7 +14,7 @@ use trace::TraceParent;
 use tracing::{Instrument, Span};
 use uuid::Uuid;
 
-use crate::problem::{Problem, ProblemKind};
+use crate::{Problem, ProblemKind};
 
 /// Maximum size of a request's body in bytes.
 const BODY_BYTES_MAX: usize = 64 * 1024;
@@ -25,8 +25,8 @@ const BODY_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum time for handling a request once its body has arrived.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
-type Tracing = TraceLayer<SharedClassifier<ServerErrorsAsFailures>, fn(&Request) -> Span, (), Answered, (), (), ()>;
-type Answered = fn(&Response, Duration, &Span);
+type Tracing = TraceLayer<SharedClassifier<ServerErrorsAsFailures>, fn(&Request) -> Span, (), LogResponse, (), (), ()>;
+type LogResponse = fn(&Response, Duration, &Span);
 
 /// Header with the ID of a request, in requests and responses.
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
@@ -36,39 +36,39 @@ const REQUEST_ID_BYTES_MAX: usize = 128;
 
 /// Gives each request an ID, the client's own or a new one. It is returned in the response and appears in all log lines
 /// about the request.
-pub(crate) async fn named(mut request: Request, next: Next) -> Response {
-    let given = request.headers().get(REQUEST_ID).filter(|name| is_name(name.as_bytes())).cloned();
-    let name = given.unwrap_or_else(|| {
+pub(crate) async fn assign_request_id(mut request: Request, next: Next) -> Response {
+    let given = request.headers().get(REQUEST_ID).filter(|id| is_request_id(id.as_bytes())).cloned();
+    let id = given.unwrap_or_else(|| {
         let new = HeaderValue::try_from(Uuid::now_v7().to_string());
         new.unwrap_or(HeaderValue::from_static("unnamed"))
     });
-    let span = tracing::info_span!("request", id = name.to_str().unwrap_or_default(), method = %request.method());
-    request.extensions_mut().insert(Named(span.clone()));
+    let span = tracing::info_span!("request", id = id.to_str().unwrap_or_default(), method = %request.method());
+    request.extensions_mut().insert(LogSpan(span.clone()));
     let mut response = next.run(request).instrument(span).await;
-    response.headers_mut().insert(REQUEST_ID, name);
+    response.headers_mut().insert(REQUEST_ID, id);
     response
 }
 
 /// Log span of a request.
 #[derive(Clone)]
-struct Named(Span);
+struct LogSpan(Span);
 
-fn is_name(name: &[u8]) -> bool {
-    (1..=REQUEST_ID_BYTES_MAX).contains(&name.len()) && name.iter().all(u8::is_ascii_graphic)
+fn is_request_id(id: &[u8]) -> bool {
+    (1..=REQUEST_ID_BYTES_MAX).contains(&id.len()) && id.iter().all(u8::is_ascii_graphic)
 }
 
 /// Creates a span for each request, as part of the client's trace, and logs the response.
-pub(crate) fn tracing() -> Tracing {
+pub(crate) fn trace_layer() -> Tracing {
     TraceLayer::new_for_http()
-        .make_span_with(span as fn(&Request) -> Span)
+        .make_span_with(trace_span as fn(&Request) -> Span)
         .on_request(())
-        .on_response(answered as Answered)
+        .on_response(log_response as LogResponse)
         .on_body_chunk(())
         .on_eos(())
         .on_failure(())
 }
 
-fn span(request: &Request) -> Span {
+fn trace_span(request: &Request) -> Span {
     let parent: Option<TraceParent> =
         request.headers().get(trace::HEADER).and_then(|value| value.to_str().ok()?.parse().ok());
     let (method, path) = (request.method(), request.uri().path());
@@ -77,13 +77,13 @@ fn span(request: &Request) -> Span {
     span
 }
 
-fn answered(response: &Response, took: Duration, _: &Span) {
+fn log_response(response: &Response, took: Duration, _: &Span) {
     tracing::debug!(status = response.status().as_u16(), took_ms = took.as_millis(), "answered");
 }
 
 /// Reads the whole body before the request is handled, within a time limit, because a client that sends a byte now and
 /// then would block others.
-pub(crate) async fn whole(request: Request, next: Next) -> Response {
+pub(crate) async fn buffer_body(request: Request, next: Next) -> Response {
     let (head, body) = request.into_parts();
     let problem = match tokio::time::timeout(BODY_TIMEOUT, to_bytes(body, BODY_BYTES_MAX)).await {
         Ok(Ok(bytes)) => return next.run(Request::from_parts(head, Body::from(bytes))).await,
@@ -101,11 +101,11 @@ pub(crate) async fn whole(request: Request, next: Next) -> Response {
 
 /// Handles the request in a task of its own, within the time limit. The task continues if the client disconnects or the
 /// time is up: stopping it half-way could leave a transaction open in the pool.
-pub(crate) async fn to_the_end(request: Request, next: Next) -> Response {
+pub(crate) async fn run_to_completion(request: Request, next: Next) -> Response {
     // The log span must be entered in the task itself, and outside the span for tracing, or else log lines do not show
     // it.
-    let named = request.extensions().get::<Named>().map_or_else(Span::none, |named| named.0.clone());
-    let task = tokio::spawn(next.run(request).in_current_span().instrument(named));
+    let span = request.extensions().get::<LogSpan>().map_or_else(Span::none, |span| span.0.clone());
+    let task = tokio::spawn(next.run(request).in_current_span().instrument(span));
     match tokio::time::timeout(REQUEST_TIMEOUT, task).await {
         Ok(Ok(response)) => response,
         Ok(Err(error)) => {
@@ -113,10 +113,8 @@ pub(crate) async fn to_the_end(request: Request, next: Next) -> Response {
             Problem::new(ProblemKind::Internal, "internal error of Overdue; see its log").into_response()
         }
         Err(_) => {
-            let detail = format!(
-                "the request was not completed within {} s; check if it took effect",
-                REQUEST_TIMEOUT.as_secs()
-            );
+            let seconds = REQUEST_TIMEOUT.as_secs();
+            let detail = format!("the request was not completed within {seconds} s; check if it took effect");
             Problem::new(ProblemKind::Timeout, detail).into_response()
         }
     }

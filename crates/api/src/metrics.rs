@@ -8,7 +8,7 @@ use http::header::CONTENT_TYPE;
 use prometheus_client::encoding::text;
 use prometheus_client::registry::Registry;
 
-use crate::problem::{Problem, ProblemKind};
+use crate::{Problem, ProblemKind};
 
 /// Metrics of a process.
 pub struct Metrics(Registry);

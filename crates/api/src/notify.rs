@@ -7,9 +7,9 @@ use http::{HeaderMap, StatusCode};
 use store::PaymentOutcome;
 use worker::{NotificationError, NotificationOutcome};
 
-use crate::input::PathWord;
-use crate::problem::{Problem, ProblemKind};
+use crate::input::PathSegment;
 use crate::service::OrderService;
+use crate::{Problem, ProblemKind};
 
 /// Receives a gateway's notification of a payment or refund.
 ///
@@ -21,7 +21,7 @@ use crate::service::OrderService;
                body = String, content_type = "text/plain"))))]
 pub(crate) async fn notify(
     State(service): State<Arc<OrderService>>,
-    PathWord(gateway): PathWord,
+    PathSegment(gateway): PathSegment,
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<Response, Problem> {
@@ -35,7 +35,7 @@ pub(crate) async fn notify(
         Ok(outcome) => {
             tracing::debug!(gateway, ?outcome, "a notification was accepted");
             let (status, body) = match service.notifications.acknowledgement(&gateway) {
-                Some(wanted) => (StatusCode::from_u16(wanted.status).unwrap_or(StatusCode::OK), wanted.body),
+                Some(expected) => (StatusCode::from_u16(expected.status).unwrap_or(StatusCode::OK), expected.body),
                 None => (StatusCode::NO_CONTENT, ""),
             };
             Ok(if body.is_empty() { status.into_response() } else { (status, body).into_response() })
@@ -47,7 +47,7 @@ pub(crate) async fn notify(
 fn problem(service: &OrderService, gateway: &str, error: &NotificationError) -> Problem {
     match error {
         NotificationError::UnknownGateway(_) => {
-            Problem::new(ProblemKind::UnknownGateway, error.to_string()).nothing_there()
+            Problem::new(ProblemKind::UnknownGateway, error.to_string()).with_status_404()
         }
         NotificationError::Refused(fault) => {
             // Anybody can send invalid notifications, so the warnings are limited.
@@ -58,10 +58,8 @@ fn problem(service: &OrderService, gateway: &str, error: &NotificationError) -> 
         }
         NotificationError::NotSeenYet(_) => {
             tracing::info!(gateway, %error, "a notification cannot be handled yet; the gateway sends it again");
-            Problem::new(
-                ProblemKind::NotTaken,
-                "the order of this payment does not exist yet; send the notification again",
-            )
+            let detail = "the order of this payment does not exist yet; send the notification again";
+            Problem::new(ProblemKind::NotTaken, detail)
         }
         NotificationError::Later(..) | NotificationError::Store(_) => {
             tracing::error!(gateway, %error, "a notification cannot be recorded");

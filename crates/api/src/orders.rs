@@ -6,12 +6,12 @@ use axum::extract::State;
 use axum::response::Response;
 use http::HeaderMap;
 use order::OrderId;
+use shop::OrderView;
 
-use crate::body::{OrderView, Timeline, TimelineEntry};
+use crate::body::Timeline;
 use crate::etag::tagged;
 use crate::input::PathOrder;
 use crate::problem::Problem;
-use crate::replica::wants_fresh;
 use crate::service::{OrderService, SETTLE_WAIT};
 
 /// Returns an order.
@@ -27,11 +27,9 @@ pub(crate) async fn show(
     headers: HeaderMap,
     PathOrder(id): PathOrder,
 ) -> Result<Response, Problem> {
-    if let Some(replica) = service.replica.as_ref().filter(|_| !wants_fresh(&headers))
-        && let Some(view) = replica.ask(async |connection| shop::show(connection, &id).await).await
-        && !view.overdue
-    {
-        return Ok(tagged(&headers, &OrderView::from(view)));
+    let replicated = service.read_replica(&headers, async |connection| shop::show(connection, &id).await).await;
+    if let Some(view) = replicated.filter(|view| !view.overdue) {
+        return Ok(tagged(&headers, &view));
     }
     let mut view = look_up(&service, &id).await?;
     if view.overdue {
@@ -53,11 +51,7 @@ pub(crate) async fn timeline(
     headers: HeaderMap,
     PathOrder(id): PathOrder,
 ) -> Result<Response, Problem> {
-    let replica = service.replica.as_ref().filter(|_| !wants_fresh(&headers));
-    let replicated = match replica {
-        Some(replica) => replica.ask(async |connection| shop::timeline(connection, &id).await).await,
-        None => None,
-    };
+    let replicated = service.read_replica(&headers, async |connection| shop::timeline(connection, &id).await).await;
     let entries = match replicated {
         Some(entries) => entries,
         None => {
@@ -65,12 +59,11 @@ pub(crate) async fn timeline(
             entries.map_err(|error| service.not_found(error))?
         }
     };
-    let entries = entries.into_iter().map(TimelineEntry::from).collect();
     Ok(tagged(&headers, &Timeline { order_id: id.to_string(), entries }))
 }
 
 /// Returns the current state of an order from the primary database.
 pub(crate) async fn look_up(service: &OrderService, id: &OrderId) -> Result<OrderView, Problem> {
     let view = shop::show(&mut *service.pool.get().await?, id).await;
-    Ok(view.map_err(|error| service.not_found(error))?.into())
+    view.map_err(|error| service.not_found(error))
 }

@@ -6,6 +6,8 @@ use http::HeaderMap;
 use http::header::CACHE_CONTROL;
 use shop::{OrderError, PgConnection};
 
+use crate::input::header_list;
+
 /// Read replica of the database, for requests that only read. It may lag behind, so decisions never depend on it.
 pub struct Replica {
     pool: SqlxPool,
@@ -14,7 +16,7 @@ pub struct Replica {
 }
 
 /// Maximum time for a response from the replica. After that, the primary is queried.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Time for which a replica is not used after it failed to respond.
 const PAUSE: Duration = Duration::from_secs(5);
@@ -28,11 +30,14 @@ impl Replica {
 
     /// Returns the replica's result. `None` means that the primary must be queried, because the replica does not
     /// respond, or because the order may not have been replicated yet.
-    pub(crate) async fn ask<T>(&self, read: impl AsyncFnOnce(&mut PgConnection) -> Result<T, OrderError>) -> Option<T> {
+    pub(crate) async fn query<T>(
+        &self,
+        read: impl AsyncFnOnce(&mut PgConnection) -> Result<T, OrderError>,
+    ) -> Option<T> {
         if self.paused_until.lock().unwrap_or_else(PoisonError::into_inner).is_some_and(|end| Instant::now() < end) {
             return None;
         }
-        let end = tokio::time::Instant::now() + ANSWER_TIMEOUT;
+        let end = tokio::time::Instant::now() + RESPONSE_TIMEOUT;
         let mut connection = match tokio::time::timeout_at(end, self.pool.get()).await {
             Ok(Ok(connection)) => connection,
             Ok(Err(error)) => return self.pause(&error.to_string()),
@@ -59,7 +64,6 @@ impl Replica {
 
 /// Returns true if the client requests the current state, and nothing older
 /// (<https://www.rfc-editor.org/rfc/rfc9111#section-5.2.1.4>).
-pub(crate) fn wants_fresh(headers: &HeaderMap) -> bool {
-    let values = headers.get_all(CACHE_CONTROL).iter().filter_map(|value| value.to_str().ok());
-    values.flat_map(|value| value.split(',')).any(|word| word.trim().eq_ignore_ascii_case("no-cache"))
+pub(crate) fn requires_current_state(headers: &HeaderMap) -> bool {
+    header_list(headers, CACHE_CONTROL).any(|directive| directive.eq_ignore_ascii_case("no-cache"))
 }

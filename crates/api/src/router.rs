@@ -4,14 +4,13 @@ use axum::Router;
 use axum::middleware::{from_fn, from_fn_with_state, map_response};
 use axum::response::Response;
 use axum::routing::{get, post};
-use http::HeaderValue;
 use http::header::CONNECTION;
 use tokio::sync::watch;
 
 use crate::metrics::metrics as show_metrics;
 use crate::prefix::with_prefix;
-use crate::problem::{Problem, ProblemKind};
 use crate::service::{Monitoring, OrderService};
+use crate::{Problem, ProblemKind};
 use crate::{auth, changes, health, input, limits, notify, openapi, orders, problem, timers};
 
 /// Returns the routes of a process: health and metrics, the order service if there is one, and the pages of another
@@ -29,7 +28,7 @@ pub fn router(monitoring: Monitoring, service: Option<OrderService>, pages: Opti
         Some(pages) => router.merge(pages.clone()).fallback_service(with_prefix(pages)),
         None => router.fallback(problem::not_found),
     };
-    limited(router.method_not_allowed_fallback(problem::method_not_allowed))
+    with_limits(router.method_not_allowed_fallback(problem::method_not_allowed))
 }
 
 /// Returns the routes of a process that is not ready. Only `/healthz` succeeds, and only `/readyz` gives the reason,
@@ -40,20 +39,17 @@ pub(crate) fn not_ready(reason: watch::Receiver<String>) -> Router {
     let others = move || refuse("the process is not ready yet; /readyz gives the reason".to_owned());
     let router = Router::new().route("/healthz", get(health::healthz)).route("/readyz", get(readyz)).fallback(others);
     // The connection ends with the start of the process, so that no client should send another request over it.
-    let closing = async |mut response: Response| {
-        response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
-        response
-    };
-    limited(router.layer(map_response(closing)))
+    let closing = async |response: Response| ([(CONNECTION, "close")], response);
+    with_limits(router.layer(map_response(closing)))
 }
 
 /// Adds the limits that hold for every request.
-fn limited(router: Router) -> Router {
+fn with_limits(router: Router) -> Router {
     router
-        .layer(from_fn(limits::to_the_end))
-        .layer(from_fn(limits::whole))
-        .layer(limits::tracing())
-        .layer(from_fn(limits::named))
+        .layer(from_fn(limits::run_to_completion))
+        .layer(from_fn(limits::buffer_body))
+        .layer(limits::trace_layer())
+        .layer(from_fn(limits::assign_request_id))
 }
 
 fn service_router(service: Arc<OrderService>) -> Router {

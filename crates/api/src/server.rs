@@ -1,7 +1,7 @@
 use std::collections::HashMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
@@ -50,17 +50,11 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Listener {
     /// Opens a port at this address.
-    ///
-    /// # Errors
-    /// Errors of the operating system.
     pub async fn bind(address: SocketAddr) -> io::Result<Self> {
         Ok(Self(TcpListener::bind(address).await?))
     }
 
     /// Returns the address of the port.
-    ///
-    /// # Errors
-    /// Errors of the operating system.
     pub fn address(&self) -> io::Result<SocketAddr> {
         self.0.local_addr()
     }
@@ -83,7 +77,7 @@ pub async fn serve_not_ready(listener: &Listener, reason: watch::Receiver<String
 
 async fn accept_until(listener: &Listener, router: &Router, shutdown: &CancellationToken) -> GracefulShutdown {
     let permits = Arc::new(Semaphore::new(CONNECTIONS_MAX));
-    let (peers, warnings) = (Peers::default(), Throttle::default());
+    let (mut peers, warnings) = (PeerPermits::default(), Throttle::default());
     let graceful = GracefulShutdown::new();
     loop {
         let accepted = tokio::select! {
@@ -99,7 +93,7 @@ async fn accept_until(listener: &Listener, router: &Router, shutdown: &Cancellat
                 continue;
             }
         };
-        let Some(seat) = peers.seat(peer) else {
+        let Some(peer_permit) = peers.try_acquire(peer) else {
             if let Some(more) = warnings.lets_through("peer") {
                 tracing::warn!(%peer, more, "an address has too many connections; further ones are closed");
             }
@@ -115,7 +109,7 @@ async fn accept_until(listener: &Listener, router: &Router, shutdown: &Cancellat
         tokio::spawn(async move {
             // Errors of a connection are the client's: it disconnected, or does not use HTTP.
             let _ = connection.await;
-            drop((permit, seat));
+            drop((permit, peer_permit));
         });
     }
     graceful
@@ -158,42 +152,19 @@ async fn accept(
     Ok((stream, peer.ip(), permit))
 }
 
-/// Number of connections per address.
-#[derive(Clone, Default)]
-struct Peers(Arc<Mutex<HashMap<IpAddr, usize>>>);
+/// Permits for connections, per address.
+#[derive(Default)]
+struct PeerPermits(HashMap<IpAddr, Arc<Semaphore>>);
 
-/// Counted connection of an address, until it is dropped.
-struct Seat {
-    peers: Peers,
-    peer: IpAddr,
-}
-
-impl Peers {
-    /// Counts a new connection. Returns `None` if the address has the maximum number already.
-    fn seat(&self, peer: IpAddr) -> Option<Seat> {
-        let mut counts = self.counts();
-        let count = counts.entry(peer).or_default();
-        if *count >= CONNECTIONS_PER_PEER_MAX {
-            return None;
+impl PeerPermits {
+    /// Returns `None` if the address has the maximum number of connections already.
+    fn try_acquire(&mut self, peer: IpAddr) -> Option<OwnedSemaphorePermit> {
+        // Addresses without connections are removed now and then, so that the map stays small.
+        if self.0.len() >= 2 * CONNECTIONS_MAX {
+            self.0.retain(|_, permits| permits.available_permits() < CONNECTIONS_PER_PEER_MAX);
         }
-        *count += 1;
-        Some(Seat { peers: self.clone(), peer })
-    }
-
-    fn counts(&self) -> MutexGuard<'_, HashMap<IpAddr, usize>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-impl Drop for Seat {
-    fn drop(&mut self) {
-        let mut counts = self.peers.counts();
-        if let Some(count) = counts.get_mut(&self.peer) {
-            *count -= 1;
-            if *count == 0 {
-                counts.remove(&self.peer);
-            }
-        }
+        let permits = self.0.entry(peer).or_insert_with(|| Arc::new(Semaphore::new(CONNECTIONS_PER_PEER_MAX)));
+        Arc::clone(permits).try_acquire_owned().ok()
     }
 }
 

@@ -2,16 +2,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use database::SqlxPool;
-use shop::OrderError;
+use http::HeaderMap;
+use order::OrderId;
+use shop::{OrderError, PgConnection};
 use store::{Mode, WATCHING};
 use trace::Throttle;
 use worker::{Gateways, Notifications, PassiveClose, SharedTimers};
 
 use crate::health::Readiness;
 use crate::metrics::Metrics;
-use crate::problem::{Problem, ProblemKind};
-use crate::replica::Replica;
+use crate::replica::{Replica, requires_current_state};
 use crate::token::Token;
+use crate::{Problem, ProblemKind};
 
 /// State of the monitoring endpoints, which every process serves.
 #[derive(Clone)]
@@ -39,7 +41,7 @@ pub struct OrderService {
     pub gateways: Gateways,
     /// Service or database of the shop in which orders are created and changed. `None` means that orders are in
     /// Overdue's database.
-    pub elsewhere: Option<String>,
+    pub remote_shop: Option<String>,
     /// Mode of the deployment.
     pub mode: Mode,
     /// Bearer token for orders and timers. `None` means that only programs on this machine have access.
@@ -63,19 +65,36 @@ impl OrderService {
 
     /// Returns an error if the shop has the orders, or changes them itself because the deployment only watches.
     pub(crate) fn check_is_local(&self) -> Result<(), Problem> {
-        let Some(place) = &self.elsewhere else { return self.check_is_closing() };
+        let Some(place) = &self.remote_shop else { return self.check_is_closing() };
         let detail = format!("orders are in {place}: create and change them there");
         Err(Problem::new(ProblemKind::OrdersRemote, detail))
+    }
+
+    /// Reads from the replica, if there is one and the client accepts an older state. `None` means that the primary
+    /// must be queried.
+    pub(crate) async fn read_replica<T>(
+        &self,
+        headers: &HeaderMap,
+        read: impl AsyncFnOnce(&mut PgConnection) -> Result<T, OrderError>,
+    ) -> Option<T> {
+        self.replica.as_ref().filter(|_| !requires_current_state(headers))?.query(read).await
     }
 
     /// Converts the error for an order that was not found. If the shop has the orders, this one may exist
     /// there without having been reported to Overdue.
     pub(crate) fn not_found(&self, error: OrderError) -> Problem {
-        if self.elsewhere.is_some() { error.for_remote_orders().into() } else { error.into() }
+        if self.remote_shop.is_some() { error.for_remote_orders().into() } else { error.into() }
     }
 
-    /// Returns true if orders may be paid at this gateway. `none` stands for no gateway.
-    pub(crate) fn takes_payments_at(&self, gateway: &str) -> bool {
-        gateway == "none" || self.gateways.names().iter().any(|name| name == gateway)
+    /// Returns an error if an order with this ID cannot be paid at this gateway. `none` stands for no gateway.
+    pub(crate) fn check_gateway(&self, gateway: &str, id: &OrderId) -> Result<(), Problem> {
+        if gateway != "none" && !self.gateways.names().iter().any(|name| name == gateway) {
+            let detail = format!("the payment gateway {gateway} is not configured");
+            return Err(Problem::new(ProblemKind::UnknownGateway, detail));
+        }
+        // The order ID is the trade number at the gateway.
+        self.gateways.check_trade_no(gateway, id.as_str()).map_err(|why| {
+            Problem::new(ProblemKind::InvalidOrder, format!("order {id} cannot be paid at {gateway}: {why}"))
+        })
     }
 }

@@ -7,27 +7,18 @@ use tokio_util::sync::CancellationToken;
 const INTERVAL: Duration = Duration::from_mins(10);
 
 /// Deletes responses that were stored for idempotency keys and have expired, at regular intervals until `shutdown`.
-pub async fn delete_old_answers(pool: SqlxPool, shutdown: CancellationToken) {
+pub async fn delete_old_responses(pool: SqlxPool, shutdown: CancellationToken) {
     while !shutdown.is_cancelled() {
-        loop {
-            let deleted = match pool.get().await {
-                Ok(mut connection) => {
-                    shop::delete_old_requests(&mut connection).await.map_err(|error| error.to_string())
-                }
-                Err(error) => Err(error.to_string()),
-            };
-            match deleted {
-                Ok(0) => break,
-                Ok(rows) => tracing::debug!(rows, "expired responses were deleted"),
-                Err(error) => {
-                    tracing::warn!(error, "expired responses cannot be deleted now");
-                    break;
-                }
-            }
+        if let Err(error) = delete_expired(&pool).await {
+            tracing::warn!(error = error.to_string(), "expired responses cannot be deleted now");
         }
-        tokio::select! {
-            () = tokio::time::sleep(retry::varied(INTERVAL)) => {}
-            () = shutdown.cancelled() => {}
-        }
+        shutdown.run_until_cancelled(tokio::time::sleep(retry::varied(INTERVAL))).await;
     }
+}
+
+async fn delete_expired(pool: &SqlxPool) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
+    while let rows @ 1.. = shop::delete_old_requests(&mut *pool.get().await?).await? {
+        tracing::debug!(rows, "expired responses were deleted");
+    }
+    Ok(())
 }

@@ -9,17 +9,19 @@ use axum::extract::{Query, State};
 use axum::response::{IntoResponse, Response};
 use http::header::ETAG;
 use http::{HeaderMap, StatusCode};
-use order::{BadDeadline, Deadline, TimerId, TimerState, check_timer_due};
+use order::{Deadline, TimerId, TimerState, check_timer_due};
 use outbox::{Timer, TimerDue, TimerFilter};
 use serde::Deserialize;
+use serde_json::value::RawValue;
+use shop::PgConnection;
 
 use crate::body::{ArmTimer, TimerList, TimerView};
-use crate::change::{change, change_fn};
-use crate::etag::{fails_if_match, matches_if_none_match, tagged, tagged_as};
-use crate::idempotency::Answer;
+use crate::etag::{fails_if_match, json_line, matches_if_none_match, tagged, tagged_as};
+use crate::idempotency::JsonResponse;
 use crate::input::{PathTimer, invalid, parse};
-use crate::problem::{Problem, ProblemKind};
 use crate::service::{OrderService, SETTLE_WAIT};
+use crate::transaction::in_transaction;
+use crate::{Problem, ProblemKind};
 
 /// Maximum number of timers in a list.
 const LIST_MAX: usize = 1_000;
@@ -55,29 +57,21 @@ pub(crate) async fn arm(
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<Response, Problem> {
-    let wanted: ArmTimer = parse(&body)?;
-    let due = due(&wanted)?;
-    expected(&service, &id)?;
-    let wanted = Arc::new((id.clone(), headers, wanted));
-    let make = change_fn(move |connection| {
-        let wanted = Arc::clone(&wanted);
-        Box::pin(async move {
-            let (id, headers, ArmTimer { data, .. }) = &*wanted;
-            let before = outbox::lock_timer(connection, id).await?;
-            let tag = before.as_ref().map(tag);
-            if fails_if_match(headers, tag.as_deref())
-                || tag.as_ref().is_some_and(|tag| matches_if_none_match(headers, tag))
-            {
-                let state = tag.map_or("does not exist".to_owned(), |tag| format!("has the ETag {tag} now"));
-                return Err(Problem::new(ProblemKind::PreconditionFailed, format!("timer {id} {state}")));
-            }
-            outbox::arm_timer(connection, id, due, data.as_ref().map(|data| data.get())).await?;
-            Ok(before.is_none())
-        })
-    });
-    let is_new = change(&service, None, make).await?.unwrap_or_default();
+    let timer: ArmTimer = parse(&body)?;
+    let due = due(&timer)?;
+    check_is_expected(&service, &id)?;
+    let arm = async |connection: &mut PgConnection| {
+        let tag = outbox::lock_timer(connection, &id).await?.as_ref().map(tag);
+        let fails_if_none_match = tag.as_ref().is_some_and(|tag| matches_if_none_match(&headers, tag));
+        if fails_if_match(&headers, tag.as_deref()) || fails_if_none_match {
+            return Err(precondition_failed(&id, tag));
+        }
+        outbox::arm_timer(connection, &id, due, timer.data.as_deref().map(RawValue::get)).await?;
+        Ok(tag.is_none())
+    };
+    let is_new = in_transaction(&service.pool, None, arm).await?.unwrap_or_default();
     let status = if is_new { StatusCode::CREATED } else { StatusCode::OK };
-    Ok(answer(status, look_up(&service, &id).await?))
+    Ok(timer_response(status, look_up(&service, &id).await?))
 }
 
 /// Returns a timer.
@@ -92,7 +86,7 @@ pub(crate) async fn show(
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
     let timer = look_up(&service, &id).await?;
-    Ok(tagged_as(&headers, &tag(&timer), &TimerView::from(timer)))
+    Ok(tagged_as(&headers, &tag(&timer), json_line(&TimerView::from(timer))))
 }
 
 /// Cancels a timer.
@@ -107,25 +101,19 @@ pub(crate) async fn cancel(
     PathTimer(id): PathTimer,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
-    let wanted = Arc::new((id.clone(), headers));
-    let make = change_fn(move |connection| {
-        let wanted = Arc::clone(&wanted);
-        Box::pin(async move {
-            let (id, headers) = &*wanted;
-            let timer = outbox::lock_timer(connection, id).await?.ok_or_else(|| unknown(id))?;
-            // A timer that was cancelled already is a success for the client, whatever state it has read before.
-            if timer.state != TimerState::Cancelled && fails_if_match(headers, Some(&tag(&timer))) {
-                let detail = format!("timer {id} has the ETag {} now", tag(&timer));
-                return Err(Problem::new(ProblemKind::PreconditionFailed, detail));
-            }
-            match outbox::cancel_timer(connection, id).await? {
-                true => Ok(()),
-                false => Err(Problem::new(ProblemKind::TimerNotArmed, format!("timer {id} has fired already"))),
-            }
-        })
-    });
-    change(&service, None, make).await?;
-    Ok(answer(StatusCode::OK, look_up(&service, &id).await?))
+    let cancel = async |connection: &mut PgConnection| {
+        let timer = outbox::lock_timer(connection, &id).await?.ok_or_else(|| unknown(&id))?;
+        // A timer that was cancelled already is a success for the client, whatever state it has read before.
+        if timer.state != TimerState::Cancelled && fails_if_match(&headers, Some(&tag(&timer))) {
+            return Err(precondition_failed(&id, Some(tag(&timer))));
+        }
+        match outbox::cancel_timer(connection, &id).await? {
+            true => Ok(()),
+            false => Err(Problem::new(ProblemKind::TimerNotArmed, format!("timer {id} has fired already"))),
+        }
+    };
+    in_transaction(&service.pool, None, cancel).await?;
+    Ok(timer_response(StatusCode::OK, look_up(&service, &id).await?))
 }
 
 /// Fires an armed timer now.
@@ -139,19 +127,15 @@ pub(crate) async fn fire(
     State(service): State<Arc<OrderService>>,
     PathTimer(id): PathTimer,
 ) -> Result<Response, Problem> {
-    expected(&service, &id)?;
-    let wanted = Arc::new(id.clone());
-    let make = change_fn(move |connection| {
-        let id = Arc::clone(&wanted);
-        Box::pin(async move { Ok(outbox::make_timer_due(connection, &id).await?.is_some()) })
-    });
-    if change(&service, None, make).await?.unwrap_or_default() {
+    check_is_expected(&service, &id)?;
+    let make_due = async |connection: &mut PgConnection| Ok(outbox::make_timer_due(connection, &id).await?.is_some());
+    if in_transaction(&service.pool, None, make_due).await?.unwrap_or_default() {
         service.timers.fire_now(&id, SETTLE_WAIT).await;
     }
     let timer = look_up(&service, &id).await?;
     match timer.state {
-        TimerState::Fired => Ok(answer(StatusCode::OK, timer)),
-        TimerState::Armed => Ok(answer(StatusCode::ACCEPTED, timer)),
+        TimerState::Fired => Ok(timer_response(StatusCode::OK, timer)),
+        TimerState::Armed => Ok(timer_response(StatusCode::ACCEPTED, timer)),
         TimerState::Cancelled => {
             Err(Problem::new(ProblemKind::TimerNotArmed, format!("timer {id} was cancelled; arm it again")))
         }
@@ -166,13 +150,13 @@ pub(crate) async fn fire(
 pub(crate) async fn list(
     State(service): State<Arc<OrderService>>,
     headers: HeaderMap,
-    wanted: Result<Query<TimerQuery>, QueryRejection>,
+    query: Result<Query<TimerQuery>, QueryRejection>,
 ) -> Result<Response, Problem> {
-    let Query(TimerQuery { subject, kind, state }) = wanted.map_err(|error| invalid(&error.body_text()))?;
+    let Query(TimerQuery { subject, kind, state }) = query.map_err(|error| invalid(error.body_text()))?;
     if subject.is_none() {
         return Err(invalid("the parameter subject is missing: give it as in ?subject=842317"));
     }
-    let state = state.map(|state| state.parse().map_err(|error: order::BadTimerState| invalid(&error.to_string())));
+    let state = state.map(|state| state.parse().map_err(invalid));
     let filter = TimerFilter { subject, kind, state: state.transpose()? };
     // PostgreSQL stores no texts with a null character, so no timer can match one.
     let is_text = |text: &Option<String>| text.as_ref().is_none_or(|text| !text.contains('\0'));
@@ -183,11 +167,11 @@ pub(crate) async fn list(
     Ok(tagged(&headers, &TimerList { timers: found.into_iter().map(TimerView::from).collect() }))
 }
 
-fn due(wanted: &ArmTimer) -> Result<TimerDue, Problem> {
-    match (&wanted.due_at, wanted.after_s) {
+fn due(timer: &ArmTimer) -> Result<TimerDue, Problem> {
+    match (&timer.due_at, timer.after_s) {
         (Some(at), None) => {
-            let at: Deadline = at.parse().map_err(|error: BadDeadline| invalid(&error.to_string()))?;
-            check_timer_due(at).map_err(|error| invalid(&error.to_string()))?;
+            let at: Deadline = at.parse().map_err(invalid)?;
+            check_timer_due(at).map_err(invalid)?;
             Ok(TimerDue::At(at))
         }
         (None, Some(after_s)) if (0.0..=AFTER_MAX_S).contains(&after_s) => {
@@ -201,7 +185,7 @@ fn due(wanted: &ArmTimer) -> Result<TimerDue, Problem> {
 }
 
 /// Returns an error if no worker would fire timers of this kind.
-fn expected(service: &OrderService, id: &TimerId) -> Result<(), Problem> {
+fn check_is_expected(service: &OrderService, id: &TimerId) -> Result<(), Problem> {
     let detail = || format!("timers of the kind {} are not expected here: see OVERDUE_TIMER_KINDS", id.kind());
     service.timers.is_expected(id).then_some(()).ok_or_else(|| Problem::new(ProblemKind::UnexpectedTimer, detail()))
 }
@@ -214,6 +198,11 @@ fn unknown(id: &TimerId) -> Problem {
     Problem::new(ProblemKind::UnknownTimer, format!("there is no timer {id}"))
 }
 
+fn precondition_failed(id: &TimerId, current_tag: Option<String>) -> Problem {
+    let state = current_tag.map_or("does not exist".to_owned(), |tag| format!("has the ETag {tag} now"));
+    Problem::new(ProblemKind::PreconditionFailed, format!("timer {id} {state}"))
+}
+
 /// Returns the entity tag of a timer, which differs for each revision and state.
 fn tag(timer: &Timer) -> String {
     match timer.state {
@@ -222,7 +211,7 @@ fn tag(timer: &Timer) -> String {
     }
 }
 
-fn answer(status: StatusCode, timer: Timer) -> Response {
+fn timer_response(status: StatusCode, timer: Timer) -> Response {
     let tag = [(ETAG, tag(&timer))];
-    (tag, Answer::new(status, &TimerView::from(timer))).into_response()
+    (tag, JsonResponse::new(status, &TimerView::from(timer))).into_response()
 }

@@ -9,17 +9,14 @@ use crate::stock::release;
 /// Cancels a pending order and returns its stock.
 ///
 /// # Errors
-/// [`OrderError::NotPending`] or [`OrderError::Unknown`]. Nothing was changed then.
+/// [`OrderError::NotPending`] or [`OrderError::Unknown`].
 pub async fn cancel(connection: &mut PgConnection, id: &OrderId) -> Result<(), OrderError> {
     let mut transaction = connection.begin().await?;
     cancel_in(&mut transaction, id).await?;
     Ok(transaction.commit().await?)
 }
 
-/// Cancels an order in the caller's transaction, which cannot continue after an error.
-///
-/// # Errors
-/// The errors of [`cancel`].
+/// Cancels an order in the caller's transaction.
 pub async fn cancel_in(transaction: &mut PgConnection, id: &OrderId) -> Result<(), OrderError> {
     let cancelled = sqlx::query(
         "update orders set status = 'cancelled' where id = $1 and status = 'pending' and 1 = (select count(*) from orders where id = $1)",

@@ -5,7 +5,9 @@ use outbox::arm;
 use sqlx::{Connection, PgConnection};
 use time::OffsetDateTime;
 
+use crate::deadline::timeout_us;
 use crate::error::deadline_error;
+use crate::log::log;
 use crate::options::{OrderOptions, set_options};
 use crate::stock::{quantities, reserve};
 use crate::trade::expect_payment;
@@ -40,40 +42,29 @@ pub struct Order {
     pub deadline: Deadline,
 }
 
-/// Longest time that a customer may have to pay: ten years.
-pub(crate) const PAYMENT_TIMEOUT_MAX: Duration = Duration::from_hours(24 * 3653);
-
 /// Creates an order with its items, reserves its stock, and writes a log row and the timeout, in one transaction.
-///
-/// # Errors
-/// [`OrderError`] if the order was not created. Nothing was changed then.
 pub async fn create(connection: &mut PgConnection, new: &NewOrder) -> Result<Order, OrderError> {
     create_with(connection, new, &OrderOptions::default()).await
 }
 
 /// As [`create`], for an order with settings of its own.
-///
-/// # Errors
-/// The errors of [`create`].
 pub async fn create_with(
     connection: &mut PgConnection,
     new: &NewOrder,
     options: &OrderOptions,
 ) -> Result<Order, OrderError> {
     let mut transaction = connection.begin().await?;
-    let order = create_in(&mut transaction, new).await?;
-    if *options != OrderOptions::default() {
-        set_options(&mut transaction, &new.id, options).await?;
-    }
+    let order = create_in(&mut transaction, new, options).await?;
     transaction.commit().await?;
     Ok(order)
 }
 
-/// Creates an order in the caller's transaction, which cannot continue after an error.
-///
-/// # Errors
-/// The errors of [`create`].
-pub async fn create_in(transaction: &mut PgConnection, new: &NewOrder) -> Result<Order, OrderError> {
+/// Creates an order in the caller's transaction.
+pub async fn create_in(
+    transaction: &mut PgConnection,
+    new: &NewOrder,
+    options: &OrderOptions,
+) -> Result<Order, OrderError> {
     let quantities = quantities(&new.items)?;
     if new.amount_minor < 0 || !is_currency(&new.currency) {
         return Err(OrderError::BadAmount);
@@ -81,9 +72,6 @@ pub async fn create_in(transaction: &mut PgConnection, new: &NewOrder) -> Result
     // Gateways accept no payment of zero, so such an order would never be paid.
     if new.amount_minor == 0 && new.gateway.as_deref().is_some_and(|gateway| gateway != "none") {
         return Err(OrderError::NothingToPay);
-    }
-    if new.payment_timeout < Duration::from_millis(1) || new.payment_timeout > PAYMENT_TIMEOUT_MAX {
-        return Err(OrderError::BadTimeout);
     }
     let deadline = insert_order(transaction, new).await?;
     reserve(transaction, &quantities).await?;
@@ -96,12 +84,15 @@ pub async fn create_in(transaction: &mut PgConnection, new: &NewOrder) -> Result
     .bind(&counts)
     .execute(&mut *transaction)
     .await?;
-    crate::log::log(transaction, &new.id, None, OrderStatus::Pending, "created", None).await?;
+    log(transaction, &new.id, None, OrderStatus::Pending, "created", None).await?;
     match &new.gateway {
         Some(gateway) => expect_payment(transaction, &new.id, gateway).await?,
         None => check_currency(transaction, new).await?,
     }
     arm(transaction, &new.id, deadline).await?;
+    if *options != OrderOptions::default() {
+        set_options(transaction, &new.id, options).await?;
+    }
     Ok(Order { id: new.id.clone(), status: OrderStatus::Pending, deadline })
 }
 
@@ -116,17 +107,13 @@ async fn check_currency(transaction: &mut PgConnection, new: &NewOrder) -> Resul
             .bind(&new.currency)
             .fetch_optional(transaction)
             .await?;
-    let error = |gateway| {
-        OrderError::BadCurrency(format!(
-            "order {} would be paid at the gateway {gateway}, which does not accept {}",
-            new.id, new.currency
-        ))
-    };
-    refusing_gateway.map_or(Ok(()), |gateway| Err(error(gateway)))
+    let Some(gateway) = refusing_gateway else { return Ok(()) };
+    let NewOrder { id, currency, .. } = new;
+    let problem = format!("order {id} would be paid at the gateway {gateway}, which does not accept {currency}");
+    Err(OrderError::BadCurrency(problem))
 }
 
 async fn insert_order(transaction: &mut PgConnection, new: &NewOrder) -> Result<Deadline, OrderError> {
-    let timeout_us = i64::try_from(new.payment_timeout.as_micros()).map_err(|_| OrderError::BadTimeout)?;
     let deadline: Option<OffsetDateTime> = sqlx::query_scalar(
         "insert into orders (id, amount_minor, currency, payment_deadline)
          values ($1, $2, $3, clock_timestamp() + $4 * interval '1 microsecond')
@@ -136,7 +123,7 @@ async fn insert_order(transaction: &mut PgConnection, new: &NewOrder) -> Result<
     .bind(new.id.as_str())
     .bind(new.amount_minor)
     .bind(&new.currency)
-    .bind(timeout_us)
+    .bind(timeout_us(new.payment_timeout)?)
     .fetch_optional(transaction)
     .await
     .map_err(deadline_error)?;

@@ -1,14 +1,18 @@
 //! Changes of the deadline of pending orders.
 
+use std::time::Duration;
+
 use order::{Deadline, Operator, OrderId, OrderStatus};
 use outbox::arm;
 use sqlx::{Connection as _, PgConnection};
 use time::OffsetDateTime;
 
 use crate::OrderError;
-use crate::create::PAYMENT_TIMEOUT_MAX;
 use crate::error::{deadline_error, refusal};
-use crate::log::log;
+use crate::log::{log, suppress_log_trigger};
+
+/// Longest time that a customer may have to pay: ten years.
+const PAYMENT_TIMEOUT_MAX: Duration = Duration::from_hours(24 * 3653);
 
 /// Moves the deadline to a later time, in the caller's transaction. The message that arrives at the old deadline is
 /// forwarded to the new one.
@@ -16,14 +20,14 @@ use crate::log::log;
 /// # Errors
 /// [`OrderError::NotLater`], [`OrderError::BadTimeout`] (more than ten years), [`OrderError::NotPending`],
 /// [`OrderError::Overdue`] (the order is about to be closed), [`OrderError::Unknown`] or
-/// [`OrderError::DeadlineComputed`]. Nothing was changed then.
+/// [`OrderError::DeadlineComputed`].
 pub async fn extend_in(
     transaction: &mut PgConnection,
     id: &OrderId,
     to: Deadline,
     reason: &str,
     operator: Option<&Operator>,
-) -> Result<Deadline, OrderError> {
+) -> Result<(), OrderError> {
     let (deadline, now) = lock_pending(transaction, id).await?;
     if deadline.is_past(now) {
         return Err(OrderError::Overdue { id: id.clone(), deadline });
@@ -34,31 +38,23 @@ pub async fn extend_in(
     if to.remaining(now) > PAYMENT_TIMEOUT_MAX {
         return Err(OrderError::BadTimeout);
     }
-    move_deadline(transaction, id, to, &format!("extended from {deadline} to {to}: {reason}"), operator).await?;
-    Ok(to)
+    move_deadline(transaction, id, to, &format!("extended from {deadline} to {to}: {reason}"), operator).await
 }
 
 /// Moves the deadline to a later time, in a transaction of its own.
-///
-/// # Errors
-/// The errors of [`extend_in`].
 pub async fn extend(
     connection: &mut PgConnection,
     id: &OrderId,
     to: Deadline,
     reason: &str,
     operator: Option<&Operator>,
-) -> Result<Deadline, OrderError> {
+) -> Result<(), OrderError> {
     let mut transaction = connection.begin().await?;
-    let deadline = extend_in(&mut transaction, id, to, reason, operator).await?;
-    transaction.commit().await?;
-    Ok(deadline)
+    extend_in(&mut transaction, id, to, reason, operator).await?;
+    Ok(transaction.commit().await?)
 }
 
 /// Makes an order due at once, in a transaction of its own.
-///
-/// # Errors
-/// The errors of [`make_due_in`].
 pub async fn make_due(
     connection: &mut PgConnection,
     id: &OrderId,
@@ -67,8 +63,7 @@ pub async fn make_due(
 ) -> Result<(), OrderError> {
     let mut transaction = connection.begin().await?;
     make_due_in(&mut transaction, id, reason, operator).await?;
-    transaction.commit().await?;
-    Ok(())
+    Ok(transaction.commit().await?)
 }
 
 /// Makes an order due at once, in the caller's transaction. The order gets a new timeout and closes like any order at
@@ -76,7 +71,7 @@ pub async fn make_due(
 ///
 /// # Errors
 /// [`OrderError::NotPending`], [`OrderError::Unknown`] or, if the deadline has not passed yet,
-/// [`OrderError::DeadlineComputed`]. Nothing was changed then.
+/// [`OrderError::DeadlineComputed`].
 pub async fn make_due_in(
     transaction: &mut PgConnection,
     id: &OrderId,
@@ -95,6 +90,12 @@ pub async fn make_due_in(
     };
     arm(transaction, id, due).await?;
     Ok(())
+}
+
+/// Checks the time that a customer has to pay, and returns it in microseconds.
+pub(crate) fn timeout_us(payment_timeout: Duration) -> Result<i64, OrderError> {
+    let is_valid = (Duration::from_millis(1)..=PAYMENT_TIMEOUT_MAX).contains(&payment_timeout);
+    i64::try_from(payment_timeout.as_micros()).ok().filter(|_| is_valid).ok_or(OrderError::BadTimeout)
 }
 
 /// Locks a pending order. Returns its deadline and the database's time.
@@ -119,8 +120,7 @@ async fn move_deadline(
     reason: &str,
     operator: Option<&Operator>,
 ) -> Result<(), OrderError> {
-    // The setting keeps the trigger on `orders` from writing a second log row and a second timeout.
-    sqlx::query("select set_config('overdue.writes_log', 'on', true)").execute(&mut *transaction).await?;
+    suppress_log_trigger(transaction).await?;
     sqlx::query("update orders set payment_deadline = $2 where id = $1")
         .bind(id.as_str())
         .bind(to.instant())

@@ -156,8 +156,11 @@ impl OrderError {
 /// Converts the error of a statement that sets a deadline.
 pub(crate) fn deadline_error(error: sqlx::Error) -> OrderError {
     // `feature_not_supported`: "cannot update column … of view", "cannot insert into column … of view".
-    let is_computed = error.as_database_error().is_some_and(|error| error.code().as_deref() == Some("0A000"));
-    if is_computed { OrderError::DeadlineComputed } else { error.into() }
+    if has_code(&error, "0A000") { OrderError::DeadlineComputed } else { error.into() }
+}
+
+pub(crate) fn has_code(error: &sqlx::Error, code: &str) -> bool {
+    error.as_database_error().and_then(|error| error.code()).is_some_and(|found| found == code)
 }
 
 /// Returns the reason why a change found no pending order before its deadline.
@@ -169,10 +172,13 @@ pub(crate) async fn refusal(transaction: &mut PgConnection, id: &OrderId) -> Ord
     .bind(id.as_str())
     .fetch_all(transaction)
     .await;
-    match rows.as_deref() {
-        Err(_) => rows.err().map_or_else(|| OrderError::Unknown(id.clone()), OrderError::from),
-        Ok([]) => OrderError::Unknown(id.clone()),
-        Ok([(status, deadline, now)]) => match status.parse() {
+    let rows = match rows {
+        Ok(rows) => rows,
+        Err(error) => return error.into(),
+    };
+    match rows.as_slice() {
+        [] => OrderError::Unknown(id.clone()),
+        [(status, deadline, now)] => match status.parse() {
             Ok(OrderStatus::Pending) => match compare_clocks(*now, OffsetDateTime::now_utc()) {
                 Ok(()) => OrderError::Overdue { id: id.clone(), deadline: Deadline::at(*deadline) },
                 // The order may have time left, so the request must be repeated.
@@ -181,6 +187,6 @@ pub(crate) async fn refusal(transaction: &mut PgConnection, id: &OrderId) -> Ord
             Ok(status) => OrderError::NotPending { id: id.clone(), status },
             Err(_) => OrderError::OtherStatus { id: id.clone(), status: status.clone() },
         },
-        Ok(_) => OrderError::DuplicateRows { relation: "orders", key: id.to_string() },
+        _ => OrderError::DuplicateRows { relation: "orders", key: id.to_string() },
     }
 }

@@ -1,9 +1,9 @@
 //! Small order service for shops without one, for the demo, and as an example. Each change uses a connection of the
-//! caller, with a transaction of its own or, for functions that end with `_in`, with the caller's transaction. The
-//! service does not use RabbitMQ: it writes timeouts into the outbox.
+//! caller, with a transaction of its own or, for functions that end with `_in`, with the caller's transaction, which
+//! cannot continue after an error. The service does not use RabbitMQ: it writes timeouts into the outbox.
 //!
-//! Begin with `create.rs`, then read `pay.rs`, `cancel.rs` and `deadline.rs`. `view.rs`, `timeline.rs`, `search.rs` and
-//! `summary.rs` only read.
+//! Begin with `create.rs`, then read `pay.rs`, `cancel.rs` and `deadline.rs`. `show.rs`, `timeline.rs`, `search.rs` and
+//! `summary.rs` only read; `view.rs` has the types that they return.
 
 mod cancel;
 mod create;
@@ -16,6 +16,7 @@ mod payment_decision;
 mod reopen;
 mod requests;
 mod search;
+mod show;
 mod stock;
 mod summary;
 mod timeline;
@@ -26,18 +27,16 @@ pub use cancel::{cancel, cancel_in};
 pub use create::{NewOrder, Order, create, create_in, create_with};
 pub use deadline::{extend, extend_in, make_due, make_due_in};
 pub use error::OrderError;
-pub use log::LogRow;
 pub use options::{OrderOptions, set_options};
 pub use pay::{pay, pay_in};
-pub use payment_decision::{
-    PaymentDecision, accept_payment, accept_payment_in, accept_rest, accept_rest_in, return_payment, return_payment_in,
-};
+pub use payment_decision::{PaymentDecision, accept_payment, accept_payment_in, return_payment, return_payment_in};
 pub use reopen::reopen;
 pub use requests::{Change, Claim, Request, abandon_request, claim_request, delete_old_requests, finish_request};
 pub use search::{OrderLine, orders_like, overdue_orders};
+pub use show::{show, stored_id};
 pub use sqlx::{Error as SqlError, PgConnection};
-pub use stock::{Item, Stock, add_stock, stock};
+pub use stock::{Stock, add_stock, stock};
 pub use summary::{Counts, Lateness, Summary, TimerSummary, counts, revived, summary, timer_summary};
-pub use timeline::{TimelineEntry, timeline};
+pub use timeline::timeline;
 pub use trade::{begin_prepay, expect_payment, prepay_created, write_off_trades};
-pub use view::{OrderView, PaymentView, show, stored_id};
+pub use view::{Item, LogEntry, OrderView, PaymentView, TimelineEntry};

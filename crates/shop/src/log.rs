@@ -2,33 +2,7 @@ use order::{Operator, OrderId, OrderStatus};
 use sqlx::PgConnection;
 use time::OffsetDateTime;
 
-/// Row of an order's log.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LogRow {
-    /// Time of the change, by the database's clock.
-    pub at: OffsetDateTime,
-    /// Status before the change. `None` means that the order was created.
-    pub from_status: Option<String>,
-    /// Status after the change.
-    pub to_status: String,
-    /// Reason for the change.
-    pub reason: String,
-    /// Part of the program, or service, that made the change.
-    pub actor: String,
-    /// Role of the operator, such as `merchant`, `customer` or `support`.
-    pub operator_type: Option<String>,
-    /// Name of the operator who requested the change, if any.
-    pub operator: Option<String>,
-}
-
-/// [`LogRow`] as a row of a query: `at`, both statuses, `reason`, `actor`, `operator_type`, `operator`.
-pub(crate) type LogTuple = (OffsetDateTime, Option<String>, String, String, String, Option<String>, Option<String>);
-
-impl From<LogTuple> for LogRow {
-    fn from((at, from_status, to_status, reason, actor, operator_type, operator): LogTuple) -> Self {
-        Self { at, from_status, to_status, reason, actor, operator_type, operator }
-    }
-}
+use crate::LogEntry;
 
 /// Name of this service as the actor of changes.
 pub(crate) const ACTOR: &str = "order-service";
@@ -51,21 +25,21 @@ pub(crate) async fn log(
     .bind(to.as_str())
     .bind(reason)
     .bind(ACTOR)
-    .bind(operator.map(|person| &person.kind))
-    .bind(operator.map(|person| &person.name))
+    .bind(operator.map(|operator| &operator.kind))
+    .bind(operator.map(|operator| &operator.name))
     .execute(transaction)
     .await?;
     Ok(())
 }
 
-/// Returns the log of an order, the oldest row first.
-pub(crate) async fn rows(connection: &mut PgConnection, id: &OrderId) -> Result<Vec<LogRow>, sqlx::Error> {
-    let rows: Vec<LogTuple> = sqlx::query_as(
-        "select at, from_status::text, to_status::text, reason, actor, operator_type, operator
-         from order_log where order_id = $1 order by id",
-    )
-    .bind(id.as_str())
-    .fetch_all(connection)
-    .await?;
-    Ok(rows.into_iter().map(LogRow::from).collect())
+/// Keeps the trigger on `orders` from writing a second log row and a second timeout, until the transaction ends.
+pub(crate) async fn suppress_log_trigger(transaction: &mut PgConnection) -> Result<(), sqlx::Error> {
+    sqlx::query("select set_config('overdue.writes_log', 'on', true)").execute(transaction).await.map(drop)
+}
+
+/// Row of `order_log`: `at`, both statuses, `reason`, `actor`, `operator_type`, `operator`.
+pub(crate) type LogRow = (OffsetDateTime, Option<String>, String, String, String, Option<String>, Option<String>);
+
+pub(crate) fn log_entry((at, from, to, reason, actor, operator_type, operator): LogRow) -> LogEntry {
+    LogEntry { at, from, to, reason, actor, operator_type, operator }
 }

@@ -11,9 +11,6 @@ pub struct OrderOptions {
 }
 
 /// Replaces the settings of an order. Call it in the transaction that creates the order.
-///
-/// # Errors
-/// [`sqlx::Error`] if the database refuses the change.
 pub async fn set_options(
     connection: &mut PgConnection,
     id: &OrderId,

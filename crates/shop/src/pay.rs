@@ -12,17 +12,14 @@ use crate::stock::release;
 ///
 /// # Errors
 /// [`OrderError::NotPending`], [`OrderError::Overdue`] (after the deadline, only an order with an amount of zero can be
-/// paid) or [`OrderError::Unknown`]. Nothing was changed then.
+/// paid) or [`OrderError::Unknown`].
 pub async fn pay(connection: &mut PgConnection, id: &OrderId, transaction_id: Option<&str>) -> Result<(), OrderError> {
     let mut transaction = connection.begin().await?;
     pay_in(&mut transaction, id, transaction_id).await?;
     Ok(transaction.commit().await?)
 }
 
-/// Marks an order as paid in the caller's transaction, which cannot continue after an error.
-///
-/// # Errors
-/// The errors of [`pay`].
+/// Marks an order as paid in the caller's transaction.
 pub async fn pay_in(
     transaction: &mut PgConnection,
     id: &OrderId,

@@ -1,4 +1,4 @@
-//! Decisions about payments that need a person: a payment is accepted for its order, or refunded.
+//! Decisions about payments that need an operator: a payment is accepted for its order, or refunded.
 
 use order::{Operator, OrderId, OrderStatus};
 use outbox::{OrderPaid, announce_gateway_payment};
@@ -10,7 +10,7 @@ use crate::error::refusal;
 use crate::log::{ACTOR, log};
 use crate::stock::release;
 
-/// Payment that needs a person, as the table `refunds` has it.
+/// Payment that needs an operator, as the table `refunds` has it.
 struct WaitingPayment {
     refund_no: String,
     gateway: String,
@@ -19,27 +19,19 @@ struct WaitingPayment {
     amount_minor: Option<i64>,
     currency: Option<String>,
     /// True if the gateway has refunded a part.
-    went_back: bool,
+    partly_refunded: bool,
     /// True if the transaction pays several trades, according to the gateway.
     combined: bool,
 }
 
 /// [`WaitingPayment`] as a row of a query.
-type WaitingPaymentTuple = (String, String, String, Option<String>, Option<i64>, Option<String>, bool, bool);
-
-impl From<WaitingPaymentTuple> for WaitingPayment {
-    fn from(
-        (refund_no, gateway, trade_no, transaction_id, amount_minor, currency, went_back, combined): WaitingPaymentTuple,
-    ) -> Self {
-        Self { refund_no, gateway, trade_no, transaction_id, amount_minor, currency, went_back, combined }
-    }
-}
+type WaitingPaymentRow = (String, String, String, Option<String>, Option<i64>, Option<String>, bool, bool);
 
 /// Decision of an operator about a payment.
 #[derive(Debug, Clone)]
 pub struct PaymentDecision {
-    /// Transaction ID or refund number of the payment. `None` stands for the only payment of the order that needs a
-    /// person.
+    /// Transaction ID or refund number of the payment. `None` stands for the only payment of the order that needs an
+    /// operator.
     pub payment: Option<String>,
     /// Reason, which is stored in the order's log or with the refund.
     pub reason: String,
@@ -47,54 +39,28 @@ pub struct PaymentDecision {
     pub operator: Option<Operator>,
 }
 
-/// Accepts a payment for its order, whatever its amount, also after the deadline. The stock is sold. If a part was
-/// refunded at the gateway, the rest is accepted; see [`accept_rest`].
+/// Accepts a payment for its order, whatever its amount, also after the deadline. The stock is sold.
+///
+/// If a part was refunded at the gateway, the rest is accepted. `rest_minor` is that rest, in the smallest unit of the
+/// currency; `None` stands for the amount that the gateway has reported. WeChat Pay does not report how much it has
+/// refunded.
 ///
 /// # Errors
 /// [`OrderError::NoWaitingPayment`], [`OrderError::SeveralWaitingPayments`], [`OrderError::NotPending`] (return the
-/// payment instead) or [`OrderError::Unknown`]. Nothing was changed then.
+/// payment instead), [`OrderError::BadAmount`] or [`OrderError::Unknown`].
 pub async fn accept_payment(
-    connection: &mut PgConnection,
-    id: &OrderId,
-    decision: &PaymentDecision,
-) -> Result<(), OrderError> {
-    accept_rest(connection, id, decision, None).await
-}
-
-/// As [`accept_payment`], for a payment of which a part was refunded at the gateway. `rest_minor` is the amount that is
-/// left, in the smallest unit of the currency; `None` stands for the amount that the gateway has reported. WeChat Pay
-/// does not report how much it has refunded.
-///
-/// # Errors
-/// The errors of [`accept_payment`], and [`OrderError::BadAmount`].
-pub async fn accept_rest(
     connection: &mut PgConnection,
     id: &OrderId,
     decision: &PaymentDecision,
     rest_minor: Option<i64>,
 ) -> Result<(), OrderError> {
     let mut transaction = connection.begin().await?;
-    accept_rest_in(&mut transaction, id, decision, rest_minor).await?;
+    accept_payment_in(&mut transaction, id, decision, rest_minor).await?;
     Ok(transaction.commit().await?)
 }
 
-/// Accepts a payment in the caller's transaction, which cannot continue after an error.
-///
-/// # Errors
-/// The errors of [`accept_payment`].
+/// Accepts a payment in the caller's transaction.
 pub async fn accept_payment_in(
-    transaction: &mut PgConnection,
-    id: &OrderId,
-    decision: &PaymentDecision,
-) -> Result<(), OrderError> {
-    accept_rest_in(transaction, id, decision, None).await
-}
-
-/// Accepts what is left of a payment in the caller's transaction, which cannot continue after an error.
-///
-/// # Errors
-/// The errors of [`accept_rest`].
-pub async fn accept_rest_in(
     transaction: &mut PgConnection,
     id: &OrderId,
     decision: &PaymentDecision,
@@ -151,7 +117,6 @@ pub async fn accept_rest_in(
 ///
 /// # Errors
 /// [`OrderError::NoWaitingPayment`], [`OrderError::SeveralWaitingPayments`] or [`OrderError::IncompletePayment`].
-/// Nothing was changed then.
 pub async fn return_payment(
     connection: &mut PgConnection,
     id: &OrderId,
@@ -162,10 +127,7 @@ pub async fn return_payment(
     Ok(transaction.commit().await?)
 }
 
-/// Refunds a payment in the caller's transaction, which cannot continue after an error.
-///
-/// # Errors
-/// The errors of [`return_payment`].
+/// Refunds a payment in the caller's transaction.
 pub async fn return_payment_in(
     transaction: &mut PgConnection,
     id: &OrderId,
@@ -174,12 +136,12 @@ pub async fn return_payment_in(
     let status = lock(transaction, id).await?;
     let payment = waiting_payment(transaction, id, decision, false).await?;
     let is_known = payment.transaction_id.is_some() && payment.amount_minor.is_some() && payment.currency.is_some();
-    if !is_known || payment.went_back {
+    if !is_known || payment.partly_refunded {
         return Err(OrderError::IncompletePayment { id: id.clone(), refund_no: payment.refund_no });
     }
-    let by = decision.operator.as_ref().map_or(String::new(), |person| format!(" by {} {}", person.kind, person.name));
-    // The refund number follows from the payment, so that it is refunded once. The row that needed a person stays, so
-    // that a repeated notification finds it.
+    let by = decision.operator.as_ref().map_or(String::new(), |by| format!(" by {} {}", by.kind, by.name));
+    // The refund number follows from the payment, so that it is refunded once. The row that needed an operator stays,
+    // so that a repeated notification finds it.
     sqlx::query(
         "with returned as (
              insert into refunds (refund_no, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason)
@@ -231,15 +193,15 @@ async fn lock(transaction: &mut PgConnection, id: &OrderId) -> Result<Option<Str
     Ok(statuses.pop())
 }
 
-/// Returns the payment of a decision. Payments that pay an order, or of which nothing is left, need no decision. If a part
-/// went back, the rest can be accepted even after the entry was resolved.
+/// Returns the payment of a decision. Payments that pay an order, or of which nothing is left, need no decision. If a
+/// part was refunded, the rest can be accepted even after the entry was resolved.
 async fn waiting_payment(
     transaction: &mut PgConnection,
     id: &OrderId,
     decision: &PaymentDecision,
     accepts_rest: bool,
 ) -> Result<WaitingPayment, OrderError> {
-    let mut found: Vec<WaitingPaymentTuple> = sqlx::query_as(
+    let mut found: Vec<WaitingPaymentRow> = sqlx::query_as(
         // Only a payment service of the shop has transactions for several trades, and reports that in the field
         // `combined`.
         "select refund_no, gateway, trade_no, transaction_id, amount_minor, currency, went_back,
@@ -256,14 +218,22 @@ async fn waiting_payment(
     .bind(accepts_rest)
     .fetch_all(transaction)
     .await?;
-    match found.len() {
-        0 => Err(OrderError::NoWaitingPayment(id.clone())),
-        1 => Ok(found.remove(0).into()),
-        _ => {
-            let payments = found.into_iter().map(|(refund_no, ..)| refund_no).collect();
-            Err(OrderError::SeveralWaitingPayments { id: id.clone(), payments })
-        }
+    if found.len() > 1 {
+        let payments = found.into_iter().map(|(refund_no, ..)| refund_no).collect();
+        return Err(OrderError::SeveralWaitingPayments { id: id.clone(), payments });
     }
+    let (refund_no, gateway, trade_no, transaction_id, amount_minor, currency, partly_refunded, combined) =
+        found.pop().ok_or_else(|| OrderError::NoWaitingPayment(id.clone()))?;
+    Ok(WaitingPayment {
+        refund_no,
+        gateway,
+        trade_no,
+        transaction_id,
+        amount_minor,
+        currency,
+        partly_refunded,
+        combined,
+    })
 }
 
 /// Records the trade as paid or, without a transaction ID, as closed, so that it is not queried again.

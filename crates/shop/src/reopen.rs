@@ -6,9 +6,9 @@ use outbox::arm;
 use sqlx::{Connection, PgConnection};
 use time::OffsetDateTime;
 
-use crate::create::PAYMENT_TIMEOUT_MAX;
+use crate::deadline::timeout_us;
 use crate::error::{deadline_error, refusal};
-use crate::log::log;
+use crate::log::{log, suppress_log_trigger};
 use crate::stock::reserve;
 use crate::{Order, OrderError};
 
@@ -18,7 +18,7 @@ use crate::{Order, OrderError};
 /// # Errors
 /// [`OrderError::NotClosed`], [`OrderError::TradeGone`] (the order has a trade at a gateway, which cannot be paid
 /// again), [`OrderError::NotEnoughStock`], [`OrderError::UnknownSku`], [`OrderError::BadTimeout`],
-/// [`OrderError::Unknown`] or [`OrderError::DeadlineComputed`]. Nothing was changed then.
+/// [`OrderError::Unknown`] or [`OrderError::DeadlineComputed`].
 pub async fn reopen(
     connection: &mut PgConnection,
     id: &OrderId,
@@ -26,13 +26,10 @@ pub async fn reopen(
     reason: &str,
     operator: Option<&Operator>,
 ) -> Result<Order, OrderError> {
-    if payment_timeout < Duration::from_millis(1) || payment_timeout > PAYMENT_TIMEOUT_MAX {
-        return Err(OrderError::BadTimeout);
-    }
+    let timeout_us = timeout_us(payment_timeout)?;
     let mut transaction = connection.begin().await?;
-    // The setting keeps the trigger on `orders` from writing a second log row and a second timeout.
-    sqlx::query("select set_config('overdue.writes_log', 'on', true)").execute(&mut *transaction).await?;
-    let deadline = set_pending(&mut transaction, id, payment_timeout).await?;
+    suppress_log_trigger(&mut transaction).await?;
+    let deadline = set_pending(&mut transaction, id, timeout_us).await?;
     check_trades(&mut transaction, id).await?;
     let quantities: Vec<(String, i64)> = sqlx::query_as(
         "select sku_id, sum(quantity)::bigint from order_items where order_id = $1 and quantity > 0 group by sku_id",
@@ -49,12 +46,7 @@ pub async fn reopen(
     Ok(Order { id: id.clone(), status: OrderStatus::Pending, deadline })
 }
 
-async fn set_pending(
-    transaction: &mut PgConnection,
-    id: &OrderId,
-    payment_timeout: Duration,
-) -> Result<Deadline, OrderError> {
-    let timeout_us = i64::try_from(payment_timeout.as_micros()).map_err(|_| OrderError::BadTimeout)?;
+async fn set_pending(transaction: &mut PgConnection, id: &OrderId, timeout_us: i64) -> Result<Deadline, OrderError> {
     let deadline: Option<OffsetDateTime> = sqlx::query_scalar(
         "update orders
          set status = 'pending', closed_at = null, payment_deadline = clock_timestamp() + $2 * interval '1 microsecond'

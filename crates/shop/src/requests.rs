@@ -84,9 +84,6 @@ impl<'a> Change<'a> {
 
 /// Claims a request, unless another caller has claimed it. `fingerprint` identifies the request. If the caller does not
 /// finish within `lease`, another one may claim the request.
-///
-/// # Errors
-/// [`sqlx::Error`] if the database cannot be queried.
 pub async fn claim_request(
     connection: &mut PgConnection,
     key: &str,
@@ -124,9 +121,6 @@ pub async fn claim_request(
 }
 
 /// Stores the response for repetitions of the request, unless another caller has claimed it meanwhile.
-///
-/// # Errors
-/// [`sqlx::Error`] if the database cannot be queried.
 pub async fn finish_request(
     connection: &mut PgConnection,
     request: &Request,
@@ -146,9 +140,6 @@ pub async fn finish_request(
 }
 
 /// Releases a request that failed, so that the next caller can claim it at once.
-///
-/// # Errors
-/// [`sqlx::Error`] if the database cannot be queried.
 pub async fn abandon_request(connection: &mut PgConnection, request: &Request) -> Result<(), sqlx::Error> {
     sqlx::query(
         "update api_requests set claimed_until = '-infinity' where key = $1 and claim = $2::uuid and status is null",
@@ -168,9 +159,6 @@ const DELETED_MAX: i64 = 10_000;
 
 /// Deletes some of the responses that are older than a day. Returns their number. Deletes none by a wrong clock: repeated
 /// requests would be executed again.
-///
-/// # Errors
-/// [`sqlx::Error`] if the database cannot be queried.
 pub async fn delete_old_requests(connection: &mut PgConnection) -> Result<u64, sqlx::Error> {
     let (first, last) = agreeing_times(OffsetDateTime::now_utc()).into_inner();
     let deleted = sqlx::query(

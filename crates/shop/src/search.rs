@@ -38,9 +38,6 @@ const LINE: &str =
     amount_minor::bigint, currency::text from orders";
 
 /// Returns the order with this ID. If there is none, returns orders whose ID begins with it, by ascending ID.
-///
-/// # Errors
-/// [`sqlx::Error`] if the database cannot be queried.
 pub async fn orders_like(
     connection: &mut PgConnection,
     prefix: &str,
@@ -62,9 +59,6 @@ pub async fn orders_like(
 }
 
 /// Returns orders that are pending past their deadline, the earliest deadline first.
-///
-/// # Errors
-/// [`sqlx::Error`] if the database cannot be queried.
 pub async fn overdue_orders(connection: &mut PgConnection, count_max: i64) -> Result<Vec<OrderLine>, sqlx::Error> {
     let statement = format!(
         "{LINE} where status = 'pending' and orders.payment_deadline <= statement_timestamp() order by orders.payment_deadline limit $1"

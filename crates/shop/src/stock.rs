@@ -3,16 +3,7 @@ use std::collections::BTreeMap;
 use order::{OrderId, OrderStatus, RELEASE_STOCK};
 use sqlx::{AssertSqlSafe, PgConnection};
 
-use crate::OrderError;
-
-/// Quantity of a SKU.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Item {
-    /// Stock-keeping unit.
-    pub sku: String,
-    /// Number of pieces, at least 1.
-    pub quantity: i64,
-}
+use crate::{Item, OrderError};
 
 /// Stock of one or more SKUs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -23,10 +14,8 @@ pub struct Stock {
     pub reserved: i64,
 }
 
-/// Adds to the available stock of a SKU, and creates the SKU if it does not exist.
-///
-/// # Errors
-/// [`sqlx::Error`] if the database refuses the change, for example because the stock would become negative.
+/// Adds to the available stock of a SKU, and creates the SKU if it does not exist. Fails if the stock would become
+/// negative.
 pub async fn add_stock(connection: &mut PgConnection, sku: &str, quantity: i64) -> Result<Stock, sqlx::Error> {
     let (available, reserved) = sqlx::query_as(
         "insert into inventory (sku_id, available, reserved) values ($1, $2, 0)
@@ -41,9 +30,6 @@ pub async fn add_stock(connection: &mut PgConnection, sku: &str, quantity: i64) 
 }
 
 /// Returns the total stock of all SKUs whose names begin with `prefix`.
-///
-/// # Errors
-/// [`sqlx::Error`] if the database cannot be queried.
 pub async fn stock(connection: &mut PgConnection, prefix: &str) -> Result<Stock, sqlx::Error> {
     let (available, reserved) = sqlx::query_as(
         "select coalesce(sum(available), 0)::bigint, coalesce(sum(reserved), 0)::bigint

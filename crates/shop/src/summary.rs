@@ -54,9 +54,6 @@ pub struct TimerSummary {
 }
 
 /// Returns the results of timers whose subjects begin with `prefix`.
-///
-/// # Errors
-/// [`sqlx::Error`] if the database cannot be queried.
 pub async fn timer_summary(connection: &mut PgConnection, prefix: &str) -> Result<TimerSummary, sqlx::Error> {
     let (armed, fired, cancelled, p50, p99): (i64, i64, i64, f64, f64) = sqlx::query_as(
         "select count(*) filter (where state = 'armed'), count(*) filter (where state = 'fired'),
@@ -73,9 +70,6 @@ pub async fn timer_summary(connection: &mut PgConnection, prefix: &str) -> Resul
 }
 
 /// Returns the number of orders by status whose IDs begin with `prefix`.
-///
-/// # Errors
-/// [`sqlx::Error`] if the database cannot be queried.
 pub async fn counts(connection: &mut PgConnection, prefix: &str) -> Result<Counts, sqlx::Error> {
     let rows: Vec<(String, i64)> =
         sqlx::query_as("select status::text, count(*) from orders where starts_with(id, $1) group by status")
@@ -98,9 +92,6 @@ pub async fn counts(connection: &mut PgConnection, prefix: &str) -> Result<Count
 }
 
 /// Returns the number of orders whose IDs begin with `prefix`, and that a late payment has revived.
-///
-/// # Errors
-/// [`sqlx::Error`] if the database cannot be queried.
 pub async fn revived(connection: &mut PgConnection, prefix: &str) -> Result<i64, sqlx::Error> {
     sqlx::query_scalar(
         "select count(*) from order_log
@@ -112,9 +103,6 @@ pub async fn revived(connection: &mut PgConnection, prefix: &str) -> Result<i64,
 }
 
 /// Returns the results of orders whose IDs begin with `prefix`.
-///
-/// # Errors
-/// [`sqlx::Error`] if the database cannot be queried.
 pub async fn summary(connection: &mut PgConnection, prefix: &str) -> Result<Summary, sqlx::Error> {
     let (p50, p99): (f64, f64) = sqlx::query_as(
         "with closed as (

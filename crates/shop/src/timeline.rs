@@ -1,59 +1,26 @@
 use order::{Deadline, OrderId, TimerState};
 use outbox::{Timer, TimerFilter};
-use sqlx::postgres::PgRow;
-use sqlx::{FromRow, PgConnection, Row};
+use sqlx::PgConnection;
 use time::OffsetDateTime;
 
-use crate::log::rows;
-use crate::view::show;
-use crate::{LogRow, OrderError};
-
-/// Event in the history of an order.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct TimelineEntry {
-    /// Time of the event, by the database's clock.
-    pub at: OffsetDateTime,
-    /// Name of the event: `created`, `deadline moved`, `paid`, `cancelled`, `closed`, `refund recorded`, `refund
-    /// succeeded`, `trade not found`, `timer armed`, `timer fired`, `timer cancelled`.
-    pub what: String,
-    /// Reason or details.
-    pub detail: String,
-    /// Part of the program, service or gateway that caused the event.
-    pub actor: String,
-    /// Operator who requested it, if any, such as `merchant alice`.
-    pub operator: Option<String>,
-}
+use crate::log::{LogRow, log_entry};
+use crate::show::show;
+use crate::{LogEntry, OrderError, TimelineEntry};
 
 /// Maximum number of timers in a timeline.
 const TIMERS_MAX: usize = 100;
 
-struct RefundRow {
-    refund_no: String,
-    gateway: String,
-    reason: String,
-    created_at: OffsetDateTime,
-    succeeded_at: Option<OffsetDateTime>,
-}
-
-impl FromRow<'_, PgRow> for RefundRow {
-    fn from_row(row: &PgRow) -> Result<Self, sqlx::Error> {
-        Ok(Self {
-            refund_no: row.try_get("refund_no")?,
-            gateway: row.try_get("gateway")?,
-            reason: row.try_get("reason")?,
-            created_at: row.try_get("created_at")?,
-            succeeded_at: row.try_get("succeeded_at")?,
-        })
-    }
-}
-
 /// Returns the history of an order, the oldest event first: its log, missing trades, refunds, and the timers with its
-/// ID as the subject.
-///
-/// # Errors
-/// [`OrderError::Unknown`] if there is neither an event nor such an order, or [`OrderError::Database`].
+/// ID as the subject. Returns [`OrderError::Unknown`] if there is neither an event nor such an order.
 pub async fn timeline(connection: &mut PgConnection, id: &OrderId) -> Result<Vec<TimelineEntry>, OrderError> {
-    let mut entries: Vec<TimelineEntry> = rows(connection, id).await?.into_iter().map(of_log).collect();
+    let log: Vec<LogRow> = sqlx::query_as(
+        "select at, from_status::text, to_status::text, reason, actor, operator_type, operator
+         from order_log where order_id = $1 order by id",
+    )
+    .bind(id.as_str())
+    .fetch_all(&mut *connection)
+    .await?;
+    let mut entries: Vec<TimelineEntry> = log.into_iter().map(log_entry).map(of_log).collect();
     let missing_trades: Vec<(OffsetDateTime, String, String)> = sqlx::query_as(
         "select not_found_at, gateway, trade_no from payments where order_id = $1 and not_found_at is not null",
     )
@@ -64,13 +31,13 @@ pub async fn timeline(connection: &mut PgConnection, id: &OrderId) -> Result<Vec
         let detail = format!("the gateway did not find the trade {trade_no}");
         entries.push(of_gateway(at, "trade not found", detail, &gateway));
     }
-    let refunds: Vec<RefundRow> = sqlx::query_as(
+    let refunds: Vec<(String, String, String, OffsetDateTime, Option<OffsetDateTime>)> = sqlx::query_as(
         "select refund_no, gateway, reason, created_at, succeeded_at from refunds where order_id = $1 order by created_at",
     )
     .bind(id.as_str())
     .fetch_all(&mut *connection)
     .await?;
-    for RefundRow { refund_no, gateway, reason, created_at, succeeded_at } in refunds {
+    for (refund_no, gateway, reason, created_at, succeeded_at) in refunds {
         entries.push(of_gateway(created_at, "refund recorded", format!("{refund_no}: {reason}"), &gateway));
         entries.extend(succeeded_at.map(|at| of_gateway(at, "refund succeeded", refund_no, &gateway)));
     }
@@ -85,8 +52,8 @@ pub async fn timeline(connection: &mut PgConnection, id: &OrderId) -> Result<Vec
     Ok(entries)
 }
 
-fn of_log(row: LogRow) -> TimelineEntry {
-    let what = match (row.from_status.as_deref(), row.to_status.as_str()) {
+fn of_log(row: LogEntry) -> TimelineEntry {
+    let what = match (row.from.as_deref(), row.to.as_str()) {
         (None, _) => "created",
         (Some("pending"), "pending") => "deadline moved",
         (Some(_), status) => status,

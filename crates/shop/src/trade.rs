@@ -1,11 +1,11 @@
-//! Records of trades at gateways, by which the worker judges a gateway's answers. An order may have several trades,
+//! Records of trades at gateways, by which the worker judges a gateway's responses. An order may have several trades,
 //! because a customer may start again at the same gateway or at another.
 
 use order::OrderId;
 use sqlx::PgConnection;
 
 use crate::OrderError;
-use crate::error::refusal;
+use crate::error::{has_code, refusal};
 
 /// Records that an order is paid at a gateway, which is then queried before the order closes. Call it in the
 /// transaction that creates the order. The trade number at the gateway is the order's ID.
@@ -49,10 +49,7 @@ pub async fn begin_prepay(
     }
 }
 
-/// Records that the gateway has confirmed the trade. If the gateway denies the trade later, a person must decide.
-///
-/// # Errors
-/// [`sqlx::Error`] if the database cannot be changed.
+/// Records that the gateway has confirmed the trade. If the gateway denies the trade later, an operator must decide.
 pub async fn prepay_created(
     connection: &mut PgConnection,
     order: &OrderId,
@@ -72,9 +69,6 @@ pub async fn prepay_created(
 
 /// Ends all trades and refunds of some orders without calling their gateways, for test systems whose simulated gateway
 /// was removed. `orders` is a regular expression for order IDs.
-///
-/// # Errors
-/// [`sqlx::Error`] if the database cannot be changed.
 pub async fn write_off_trades(connection: &mut PgConnection, orders: &str) -> Result<(), sqlx::Error> {
     sqlx::query("update payments set state = 'closed' where state = 'open' and order_id ~ $1")
         .bind(orders)
@@ -96,10 +90,6 @@ const ENDED: &str = "OV001";
 const NOTHING_TO_PAY: &str = "OV002";
 const BAD_TRADE_NO: &str = "OV003";
 const BAD_CURRENCY: &str = "OV005";
-
-fn has_code(error: &sqlx::Error, code: &str) -> bool {
-    error.as_database_error().and_then(|error| error.code()).is_some_and(|found| found == code)
-}
 
 /// Converts the error of a statement that records a payment.
 fn payment_error(error: sqlx::Error) -> OrderError {

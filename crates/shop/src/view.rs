@@ -1,152 +1,142 @@
-use order::OrderId;
-use sqlx::{PgConnection, Row};
-use time::OffsetDateTime;
+//! An order as the HTTP API and the command line return it. `docs/api.openapi.json` is generated from these types,
+//! including their comments.
 
-use crate::log::LogTuple;
-use crate::{Item, LogRow, OrderError};
+use order::Deadline;
+use serde::{Deserialize, Serialize, Serializer};
+use time::OffsetDateTime;
+use time::macros::datetime;
+
+/// Quantity of one SKU.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct Item {
+    /// Stock-keeping unit.
+    #[cfg_attr(feature = "schema", schema(min_length = 1))]
+    pub sku: String,
+    /// Quantity; at least 1.
+    #[cfg_attr(feature = "schema", schema(minimum = 1))]
+    pub quantity: i64,
+}
 
 /// Order with its payments, items and log.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct OrderView {
     /// ID of the order.
-    pub id: OrderId,
-    /// Status as the table has it.
+    pub id: String,
+    /// Status: `pending`, `paid`, `cancelled` or `closed`. A shop's own tables may have other ones.
     pub status: String,
     /// Amount in the smallest unit of the currency.
     pub amount_minor: i64,
-    /// Currency code (ISO 4217).
+    /// ISO 4217 code of the currency.
     pub currency: String,
-    /// Time until which the order can be paid. The year 9000 stands for an order without a deadline.
-    pub payment_deadline: OffsetDateTime,
-    /// True if the order has a deadline.
-    pub has_deadline: bool,
-    /// True if the order is pending past its deadline: it is about to be closed, or to be found paid.
+    /// Payment deadline; null if the order has none.
+    #[serde(serialize_with = "optional_rfc3339")]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
+    pub payment_deadline: Option<OffsetDateTime>,
+    /// True if the order is still pending although its deadline has passed. Overdue will soon close it, or record its
+    /// payment.
     pub overdue: bool,
     /// Time of creation.
+    #[serde(serialize_with = "rfc3339")]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub created_at: OffsetDateTime,
-    /// Time of the payment.
+    /// Time of payment.
+    #[serde(serialize_with = "optional_rfc3339")]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub paid_at: Option<OffsetDateTime>,
-    /// Time of the close.
+    /// Time at which the order was closed.
+    #[serde(serialize_with = "optional_rfc3339")]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub closed_at: Option<OffsetDateTime>,
-    /// Transaction ID of the payment.
+    /// ID of the payment at the gateway.
     pub transaction_id: Option<String>,
-    /// Payments at gateways, the oldest first.
+    /// Attempts to pay the order at gateways, oldest first.
     pub payments: Vec<PaymentView>,
     /// Ordered items.
     pub items: Vec<Item>,
-    /// Log, the oldest row first.
-    pub log: Vec<LogRow>,
+    /// Changes of the order's status, oldest first.
+    pub log: Vec<LogEntry>,
 }
 
-/// Payment of an order at a gateway, completed or not.
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// Attempt to pay an order at a gateway.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct PaymentView {
     /// Name of the gateway.
     pub gateway: String,
     /// Number of the trade at the gateway.
     pub trade_no: String,
-    /// Progress of the shop's call that creates the trade: `none`, `attempted` or `created`.
+    /// Progress of creating the trade at the gateway: `none` (the gateway was not called), `attempted` (it may have
+    /// been called) or `created` (it has confirmed the trade).
     pub prepay: String,
-    /// State of the trade: `open`, `paid` or `closed`.
+    /// State of the payment: `open`, `paid` or `closed`.
     pub state: String,
-    /// Transaction ID at the gateway, once the trade is paid.
+    /// ID that the gateway gave the payment; null if the trade was not paid.
     pub transaction_id: Option<String>,
-    /// Time at which the payment was started.
-    pub begun_at: OffsetDateTime,
-    /// Time of the payment, according to the gateway.
-    pub paid_at: Option<OffsetDateTime>,
-    /// Time of the sweep's next query, if the trade is open after its order has ended.
-    pub ask_at: OffsetDateTime,
-    /// State of the refund, if there is one: `requested`, `processing`, `succeeded` or `needs_person`.
+    /// State of the refund, if the payment is refunded: `requested`, `processing`, `succeeded` or `needs_person`.
     pub refund: Option<String>,
+    /// Time at which the payment was started.
+    #[serde(skip)]
+    pub begun_at: OffsetDateTime,
+    /// Time of the sweep's next query, if the trade is open after its order has ended.
+    #[serde(skip)]
+    pub next_query_at: OffsetDateTime,
 }
 
-/// [`PaymentView`] as a record of a query.
-type PaymentTuple = (
-    String,
-    String,
-    String,
-    String,
-    Option<String>,
-    OffsetDateTime,
-    Option<OffsetDateTime>,
-    OffsetDateTime,
-    Option<String>,
-);
+/// Entry in the log of an order.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct LogEntry {
+    /// Time of the change, by the database's clock.
+    #[serde(serialize_with = "rfc3339")]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
+    pub at: OffsetDateTime,
+    /// Status before the change; null for the creation.
+    pub from: Option<String>,
+    /// Status after the change.
+    pub to: String,
+    /// Reason for the change.
+    pub reason: String,
+    /// Part of Overdue, or service, that made the change.
+    pub actor: String,
+    /// Role of the person who requested the change, such as `merchant`, `customer` or `support`.
+    pub operator_type: Option<String>,
+    /// Person who requested the change.
+    pub operator: Option<String>,
+}
 
-impl From<PaymentTuple> for PaymentView {
-    fn from(payment: PaymentTuple) -> Self {
-        let (gateway, trade_no, prepay, state, transaction_id, begun_at, paid_at, ask_at, refund) = payment;
-        Self { gateway, trade_no, prepay, state, transaction_id, begun_at, paid_at, ask_at, refund }
+/// Entry in the history of an order.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct TimelineEntry {
+    /// Time of the entry, by the database's clock.
+    #[serde(serialize_with = "rfc3339")]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
+    pub at: OffsetDateTime,
+    /// Type of the entry: `created`, `deadline moved`, `paid`, `cancelled`, `closed`, `refund recorded`, `refund
+    /// succeeded`, `trade not found`, `timer armed`, `timer fired` or `timer cancelled`.
+    pub what: String,
+    /// Reason or further details.
+    pub detail: String,
+    /// Part of Overdue, service or gateway that caused the entry; `timers` for a timer.
+    pub actor: String,
+    /// Person who requested the change, if there was one, such as `merchant alice`.
+    pub operator: Option<String>,
+}
+
+impl OrderView {
+    /// Returns the payment deadline. The year 9000 stands for an order without one.
+    #[must_use]
+    pub fn due_at(&self) -> OffsetDateTime {
+        self.payment_deadline.unwrap_or(datetime!(9000-01-01 0:00 UTC))
     }
 }
 
-/// Reads an order with everything that belongs to it in one statement, so that all parts are from the same moment.
-/// Casts give each column a type that the driver supports.
-const SHOW: &str = "
-    select coalesce(status::text, '') as status, coalesce(amount_minor, 0)::bigint as amount_minor,
-           coalesce(currency::text, '') as currency,
-           -- Times of infinity, which a shop's own table may have, are cut: Rust's clock types cannot hold them.
-           greatest(least(payment_deadline, '9000-01-01Z'), '2000-01-01Z') as payment_deadline,
-           payment_deadline is not null as has_deadline,
-           coalesce(status = 'pending' and payment_deadline <= clock_timestamp(), false) as overdue,
-           coalesce(created_at, '2000-01-01Z') as created_at, paid_at, closed_at, transaction_id::text,
-           array(select row (p.gateway::text, p.trade_no::text, p.prepay::text, p.state::text, p.transaction_id::text,
-                             greatest(least(p.created_at, '9000-01-01Z'), '2000-01-01Z'), p.paid_at, p.ask_at,
-                             (select r.state::text from refunds r
-                              where r.order_id = p.order_id and r.gateway = p.gateway and r.trade_no = p.trade_no
-                              order by r.created_at limit 1))
-                 from payments p where p.order_id = $1 and p.gateway <> 'none'
-                 order by p.created_at, p.gateway, p.trade_no) as payments,
-           array(select row (i.sku_id::text, i.quantity::bigint)
-                 from order_items i where i.order_id = $1 order by i.sku_id) as items,
-           array(select row (l.at::timestamptz, l.from_status::text, l.to_status::text, l.reason::text, l.actor::text,
-                             l.operator_type::text, l.operator::text)
-                 from order_log l where l.order_id = $1 order by l.id) as log
-    from orders o where id = $1";
-
-/// Returns the ID as `orders` has it. Only UUIDs differ, because a column of the type `uuid` shows one of several
-/// spellings.
-///
-/// # Errors
-/// [`sqlx::Error`] if the database cannot be queried.
-pub async fn stored_id(connection: &mut PgConnection, id: &OrderId) -> Result<OrderId, sqlx::Error> {
-    if id.other_spellings().is_empty() {
-        return Ok(id.clone());
-    }
-    let stored: String =
-        sqlx::query_scalar("select overdue_order_id($1)").bind(id.as_str()).fetch_one(connection).await?;
-    Ok(OrderId::new(&stored).unwrap_or_else(|_| id.clone()))
+fn rfc3339<S: Serializer>(at: &OffsetDateTime, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_str(&Deadline::at(*at))
 }
 
-/// Returns an order.
-///
-/// # Errors
-/// [`OrderError::Unknown`], [`OrderError::DuplicateRows`] or [`OrderError::Database`].
-pub async fn show(connection: &mut PgConnection, id: &OrderId) -> Result<OrderView, OrderError> {
-    let rows = sqlx::query(SHOW).bind(id.as_str()).fetch_all(connection).await?;
-    let row = match rows.as_slice() {
-        [] => return Err(OrderError::Unknown(id.clone())),
-        [row] => row,
-        _ => return Err(OrderError::DuplicateRows { relation: "orders", key: id.to_string() }),
-    };
-    let payments: Vec<PaymentTuple> = row.try_get("payments")?;
-    let items: Vec<(String, i64)> = row.try_get("items")?;
-    let log: Vec<LogTuple> = row.try_get("log")?;
-    Ok(OrderView {
-        id: id.clone(),
-        status: row.try_get("status")?,
-        amount_minor: row.try_get("amount_minor")?,
-        currency: row.try_get("currency")?,
-        payment_deadline: row.try_get("payment_deadline")?,
-        has_deadline: row.try_get("has_deadline")?,
-        overdue: row.try_get("overdue")?,
-        created_at: row.try_get("created_at")?,
-        paid_at: row.try_get("paid_at")?,
-        closed_at: row.try_get("closed_at")?,
-        transaction_id: row.try_get("transaction_id")?,
-        payments: payments.into_iter().map(PaymentView::from).collect(),
-        items: items.into_iter().map(|(sku, quantity)| Item { sku, quantity }).collect(),
-        log: log.into_iter().map(LogRow::from).collect(),
-    })
+fn optional_rfc3339<S: Serializer>(at: &Option<OffsetDateTime>, serializer: S) -> Result<S::Ok, S::Error> {
+    at.map(|at| Deadline::at(at).to_string()).serialize(serializer)
 }

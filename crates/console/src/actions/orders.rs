@@ -54,7 +54,7 @@ pub(super) async fn extend(console: Arc<Console>, request: PageRequest, form: &P
         let minutes = form.get("minutes").parse().ok().filter(|minutes| (1..=EXTENSION_MINUTES_MAX).contains(minutes));
         let minutes = minutes.ok_or_else(|| format!("extend by 1 to {EXTENSION_MINUTES_MAX} minutes"))?;
         let extension = time::Duration::seconds(i64::try_from(minutes * 60).unwrap_or(0));
-        let deadline = view.payment_deadline.checked_add(extension).ok_or("the new deadline is too far away")?;
+        let deadline = view.due_at().checked_add(extension).ok_or("the new deadline is too far away")?;
         let mut connection = console.context.pool.get().await.map_err(error_text)?;
         shop::extend(&mut connection, &id, Deadline::at(deadline), &reason, Some(&operator))
             .await
@@ -101,7 +101,7 @@ async fn current_state(console: &Console, id: &OrderId) -> Result<String, String
 }
 
 fn state_text(view: &OrderView) -> String {
-    format!("{}, due at {}", view.status, Deadline::at(view.payment_deadline))
+    format!("{}, due at {}", view.status, Deadline::at(view.due_at()))
 }
 
 fn operator(request: &PageRequest) -> Operator {

@@ -68,7 +68,7 @@ pub(super) async fn decide(console: Arc<Console>, request: PageRequest, action: 
         let mut connection = console.context.pool.get().await.map_err(error_text)?;
         if action == Action::PaymentAccept {
             let rest = form.optional("rest_minor").map(str::parse).transpose().map_err(error_text)?;
-            shop::accept_rest(&mut connection, &id, &decision, rest).await.map_err(error_text)?;
+            shop::accept_payment(&mut connection, &id, &decision, rest).await.map_err(error_text)?;
             return Ok(format!("order {id} is paid"));
         }
         shop::return_payment(&mut connection, &id, &decision).await.map_err(error_text)?;

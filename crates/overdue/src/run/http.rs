@@ -67,7 +67,7 @@ pub(super) fn serve(
         client: vitals,
         management: port.management.zip(context.broker.as_ref().map(|broker| broker.vhost().to_owned())),
     };
-    let tidying = orders.as_ref().map(|orders| api::delete_old_answers(orders.pool.clone(), shutdown.clone()));
+    let tidying = orders.as_ref().map(|orders| api::delete_old_responses(orders.pool.clone(), shutdown.clone()));
     let router = api::router(health, orders, console);
     Ok(async move {
         let tidy = async move {

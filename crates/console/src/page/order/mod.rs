@@ -112,7 +112,7 @@ fn facts(order: &OrderView, t: &Texts) -> Facts {
         },
         status: t.order_status(&order.status).to_owned(),
         amount: money(order.amount_minor, &order.currency),
-        deadline: order.payment_deadline,
+        deadline: order.due_at(),
         created_at: order.created_at,
         transaction: plain(order.transaction_id.as_deref().unwrap_or_default()),
         items: plain(&items.join(", ")),

@@ -176,7 +176,7 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
             let DecideArgs { database, shop, id, payment, reason, operator } = decision;
             let decision = PaymentDecision { payment, reason, operator };
             let (mut connection, id) = order_in_database(&shop, &database, &id).await?;
-            shop::accept_rest(&mut connection, &id, &decision, amount_minor).await?;
+            shop::accept_payment(&mut connection, &id, &decision, amount_minor).await?;
             print(format_args!("order {id} is paid"));
         }
         Args::ReturnPayment(DecideArgs { database, shop, id, payment, reason, operator }) => {

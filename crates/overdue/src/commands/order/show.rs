@@ -1,7 +1,6 @@
-use api::{OrderView, TimelineEntry};
-use order::OrderId;
+use order::{Deadline, OrderId};
 use serde::Serialize;
-use shop::OrderError;
+use shop::{OrderError, OrderView, TimelineEntry};
 
 use crate::failure::Failure;
 use crate::order_location::are_remote;
@@ -25,10 +24,10 @@ pub(super) async fn show(database: &DatabaseSettings, id: &OrderId, json: bool) 
         Err(error @ OrderError::Unknown(_)) if are_remote(database).await? => {
             return Err(error.for_remote_orders().into());
         }
-        order => order?.into(),
+        order => order?,
     };
     let timeline = shop::timeline(&mut connection, &id).await?;
-    let order = OrderWithTimeline { order, timeline: timeline.into_iter().map(TimelineEntry::from).collect() };
+    let order = OrderWithTimeline { order, timeline };
     if json {
         print_json(&order)?;
     } else {
@@ -46,7 +45,8 @@ fn print_lines(OrderWithTimeline { order, timeline }: &OrderWithTimeline) {
     };
     print(format_args!("status    {}{overdue}", order.status));
     print(format_args!("amount    {} {} (smallest unit)", order.amount_minor, order.currency));
-    print(format_args!("deadline  {}", order.payment_deadline.as_deref().unwrap_or("none")));
+    let deadline = order.payment_deadline.map_or("none".to_owned(), |at| Deadline::at(at).to_string());
+    print(format_args!("deadline  {deadline}"));
     if let Some(transaction) = &order.transaction_id {
         print(format_args!("payment   {transaction}"));
     }
@@ -62,6 +62,7 @@ fn print_lines(OrderWithTimeline { order, timeline }: &OrderWithTimeline) {
     }
     for entry in timeline {
         let operator = entry.operator.as_ref().map_or(String::new(), |operator| format!(" for {operator}"));
-        print(format_args!("log       {}  {} ({}, by {}{operator})", entry.at, entry.what, entry.detail, entry.actor));
+        let at = Deadline::at(entry.at);
+        print(format_args!("log       {at}  {} ({}, by {}{operator})", entry.what, entry.detail, entry.actor));
     }
 }

@@ -30,7 +30,7 @@ pub(super) fn service(context: &mut Context<'_>, stores: &Stores, port: &Port) -
         timers,
         notifications: Notifications::new(gateways.clone(), orders, Trades::new(client.clone()), Refunds::new(client)),
         gateways,
-        elsewhere: context.orders.shop(),
+        remote_shop: context.orders.shop(),
         mode: context.mode(),
         token: port.token.clone(),
         warnings: trace::Throttle::default(),

@@ -1,0 +1,77 @@
+use order::OrderId;
+use sqlx::{PgConnection, Row};
+use time::OffsetDateTime;
+
+use crate::log::{LogRow, log_entry};
+use crate::{Item, OrderError, OrderView, PaymentView};
+
+/// Reads an order with everything that belongs to it in one statement, so that all parts are from the same moment.
+/// Casts give each column a type that the driver supports.
+const SHOW: &str = "
+    select coalesce(status::text, '') as status, coalesce(amount_minor, 0)::bigint as amount_minor,
+           coalesce(currency::text, '') as currency,
+           -- Times of infinity, which a shop's own table may have, are cut: Rust's clock types cannot hold them.
+           case when payment_deadline is not null
+                then greatest(least(payment_deadline, '9000-01-01Z'), '2000-01-01Z') end as payment_deadline,
+           coalesce(status = 'pending' and payment_deadline <= clock_timestamp(), false) as overdue,
+           coalesce(created_at, '2000-01-01Z') as created_at, paid_at, closed_at, transaction_id::text,
+           array(select row (p.gateway::text, p.trade_no::text, p.prepay::text, p.state::text, p.transaction_id::text,
+                             greatest(least(p.created_at, '9000-01-01Z'), '2000-01-01Z'), p.ask_at,
+                             (select r.state::text from refunds r
+                              where r.order_id = p.order_id and r.gateway = p.gateway and r.trade_no = p.trade_no
+                              order by r.created_at limit 1))
+                 from payments p where p.order_id = $1 and p.gateway <> 'none'
+                 order by p.created_at, p.gateway, p.trade_no) as payments,
+           array(select row (i.sku_id::text, i.quantity::bigint)
+                 from order_items i where i.order_id = $1 order by i.sku_id) as items,
+           array(select row (l.at::timestamptz, l.from_status::text, l.to_status::text, l.reason::text, l.actor::text,
+                             l.operator_type::text, l.operator::text)
+                 from order_log l where l.order_id = $1 order by l.id) as log
+    from orders o where id = $1";
+
+/// Returns the ID as `orders` has it. Only UUIDs differ, because a column of the type `uuid` shows one of several
+/// spellings.
+pub async fn stored_id(connection: &mut PgConnection, id: &OrderId) -> Result<OrderId, sqlx::Error> {
+    if id.other_spellings().is_empty() {
+        return Ok(id.clone());
+    }
+    let stored: String =
+        sqlx::query_scalar("select overdue_order_id($1)").bind(id.as_str()).fetch_one(connection).await?;
+    Ok(OrderId::new(&stored).unwrap_or_else(|_| id.clone()))
+}
+
+/// Returns an order, or [`OrderError::Unknown`].
+pub async fn show(connection: &mut PgConnection, id: &OrderId) -> Result<OrderView, OrderError> {
+    let rows = sqlx::query(SHOW).bind(id.as_str()).fetch_all(connection).await?;
+    let row = match rows.as_slice() {
+        [] => return Err(OrderError::Unknown(id.clone())),
+        [row] => row,
+        _ => return Err(OrderError::DuplicateRows { relation: "orders", key: id.to_string() }),
+    };
+    let payments: Vec<PaymentRow> = row.try_get("payments")?;
+    let items: Vec<(String, i64)> = row.try_get("items")?;
+    let log: Vec<LogRow> = row.try_get("log")?;
+    Ok(OrderView {
+        id: id.to_string(),
+        status: row.try_get("status")?,
+        amount_minor: row.try_get("amount_minor")?,
+        currency: row.try_get("currency")?,
+        payment_deadline: row.try_get("payment_deadline")?,
+        overdue: row.try_get("overdue")?,
+        created_at: row.try_get("created_at")?,
+        paid_at: row.try_get("paid_at")?,
+        closed_at: row.try_get("closed_at")?,
+        transaction_id: row.try_get("transaction_id")?,
+        payments: payments.into_iter().map(payment_view).collect(),
+        items: items.into_iter().map(|(sku, quantity)| Item { sku, quantity }).collect(),
+        log: log.into_iter().map(log_entry).collect(),
+    })
+}
+
+/// Record in the column `payments` of [`SHOW`].
+type PaymentRow = (String, String, String, String, Option<String>, OffsetDateTime, OffsetDateTime, Option<String>);
+
+fn payment_view(row: PaymentRow) -> PaymentView {
+    let (gateway, trade_no, prepay, state, transaction_id, begun_at, next_query_at, refund) = row;
+    PaymentView { gateway, trade_no, prepay, state, transaction_id, refund, begun_at, next_query_at }
+}
