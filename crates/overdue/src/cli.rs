@@ -139,3 +139,16 @@ impl Command {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn book_is_a_second_name_of_shop() {
+        for arguments in [["verify", "--json"], ["forget", "--cancel-pending"]] {
+            let parsed = |name| Cli::try_parse_from(["overdue", name].into_iter().chain(arguments)).unwrap();
+            assert_eq!(format!("{:?}", parsed("book")), format!("{:?}", parsed("shop")));
+        }
+    }
+}

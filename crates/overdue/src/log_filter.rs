@@ -1,4 +1,4 @@
-//! Parser of the log filter, which accepts the names of levels that other programs use.
+//! Parser of the log filter, which accepts the names of levels that other programs use, and second names of modules.
 
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::{Directive, LevelFilter};
@@ -11,6 +11,20 @@ const LEVELS: [(&str, &str); 6] = [
     ("information", "info"),
     ("verbose", "debug"),
     ("none", "off"),
+];
+
+/// Second names of modules, which filters of deployments may contain, and the module that each stands for. They apply
+/// in this order, so that a module is renamed after its parent.
+const MODULES: [(&str, &str); 9] = [
+    ("overdue::commands::book", "overdue::commands::shop_service"),
+    ("overdue::run::books", "overdue::run::stores"),
+    ("overdue_book", "overdue_store"),
+    ("overdue_store::orders::order_book", "overdue_store::orders::order_store"),
+    ("overdue_remote::remote_book", "overdue_remote::remote_store"),
+    ("overdue_watch::watching_book", "overdue_watch::watching_store"),
+    ("overdue_worker::settle", "overdue_worker::resolve"),
+    ("overdue_worker::resolve::settler", "overdue_worker::resolve::resolver"),
+    ("overdue_worker::resolve::shared_book", "overdue_worker::resolve::shared_store"),
 ];
 
 /// Returns the filter, and the parts of the text that are ignored because they are invalid.
@@ -26,7 +40,7 @@ pub(crate) fn log_filter(text: &str) -> (EnvFilter, Vec<String>) {
         let is_module = |name: &str| name.replace("::", "").chars().all(|c| c.is_alphanumeric() || c == '_');
         let is_level = part.parse::<LevelFilter>().is_ok();
         has_level |= is_level;
-        match part.parse::<Directive>() {
+        match with_present_names(part).parse::<Directive>() {
             Ok(directive)
                 if is_level || part.contains(['=', '[']) || (part.starts_with("overdue") && is_module(part)) =>
             {
@@ -46,6 +60,14 @@ pub(crate) fn log_filter(text: &str) -> (EnvFilter, Vec<String>) {
     }
     let filter = directives.into_iter().fold(EnvFilter::new("off"), EnvFilter::add_directive);
     (filter, ignored)
+}
+
+/// Replaces the second names of modules at the beginning of a directive.
+fn with_present_names(directive: &str) -> String {
+    MODULES.iter().fold(directive.to_owned(), |directive, (second, name)| match directive.strip_prefix(second) {
+        Some(rest) if rest.is_empty() || rest.starts_with([':', '[', '=']) => format!("{name}{rest}"),
+        _ => directive,
+    })
 }
 
 #[cfg(test)]
@@ -72,6 +94,28 @@ mod tests {
             ("overdue_worker", "off,overdue_worker=trace", ""),
         ] {
             assert_eq!(shown(text), (filter.to_owned(), ignored.to_owned()), "{text}");
+        }
+    }
+
+    #[test]
+    fn second_names_of_modules_select_the_same_lines() {
+        for (second, present) in [
+            ("overdue_book", "overdue_store"),
+            ("warn, overdue_book=debug", "warn,overdue_store=debug"),
+            ("overdue_book[call{id=7}]=debug", "overdue_store[call{id=7}]=debug"),
+            ("overdue_book::orders::order_book::page=off", "overdue_store::orders::order_store::page=off"),
+            ("overdue_worker::settle::plan=debug", "overdue_worker::resolve::plan=debug"),
+            ("overdue_worker::settle::settler=debug", "overdue_worker::resolve::resolver=debug"),
+            ("overdue_worker::settle::shared_book", "overdue_worker::resolve::shared_store"),
+            ("overdue_remote::remote_book=info", "overdue_remote::remote_store=info"),
+            ("overdue_watch::watching_book=info", "overdue_watch::watching_store=info"),
+            ("overdue::run::books=info", "overdue::run::stores=info"),
+        ] {
+            let (filter, ignored) = log_filter(second);
+            assert_eq!((filter.to_string(), ignored), (log_filter(present).0.to_string(), Vec::new()), "{second}");
+        }
+        for other in ["overdue_bookings=info", "overdue_store::orders::postgres::settle=info"] {
+            assert_eq!(with_present_names(other), other);
         }
     }
 }
