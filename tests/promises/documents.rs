@@ -1,7 +1,7 @@
 //! Lists that a document repeats are compared with the code that owns them.
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use order::{EventKind, ParkReason, TimeoutKind};
 use regex::Regex;
@@ -100,6 +100,39 @@ async fn every_setting_is_in_the_manual_with_its_default() {
         );
     }
     world.close().await;
+}
+
+/// The file in which each variable of the program is a constant.
+const VARIABLES: &str = "crates/overdue/src/settings/env.rs";
+
+#[test]
+fn every_variable_that_a_file_names_is_a_constant_of_the_program() {
+    let constants = all(r"(?m)^    (OVERDUE_\w+),$", &read(VARIABLES));
+    let ignored = all(r#"(?m)^    "(OVERDUE_\w+)",$"#, &read(VARIABLES));
+    let is_known = |word: &str| {
+        let name = word.replace("OVERDUE_PREVIOUS_", "OVERDUE_");
+        // `OVERDUE_WECHAT_…` stands for all variables that begin like this.
+        let is_beginning = name.ends_with('_') && constants.iter().any(|constant| constant.starts_with(&name));
+        let is_for_tests = word.starts_with("OVERDUE_TEST_") || word == "OVERDUE_WRITE_DEFINITIONS";
+        constants.contains(&name) || is_beginning || is_for_tests
+    };
+    let places = ["crates", "migrations", "README.md", "README.zh-CN.md", "docs", "deploy", "examples", "rabbitmq"];
+    let mut of_flags = BTreeSet::new();
+    for (path, text) in places.into_iter().flat_map(|place| text_files(&repository(place))) {
+        for word in all(r"\b(OVERDUE_[A-Z0-9_]*)", &text) {
+            let is_listed = path == repository(VARIABLES) && ignored.contains(&word);
+            let is_no_variable = text.contains(&format!("const {word}: ["));
+            assert!(is_known(&word) || is_listed || is_no_variable, "{} names {word}: see {VARIABLES}", path.display());
+        }
+        if path.starts_with(repository("crates/overdue")) && path != repository(VARIABLES) {
+            let code = text.split("#[cfg(test)]").next().unwrap();
+            assert_eq!(all(r#""(OVERDUE_\w*)""#, code), BTreeSet::new(), "{}: use the constants", path.display());
+            of_flags.extend(all(r"variable = env::(\w+)", code));
+        }
+    }
+    assert_eq!(of_flags, constants, "each variable has a flag");
+    let written = all(r"\b(OVERDUE_\w+)", &pages().iter().map(|page| read(page)).collect::<String>());
+    assert_eq!(&constants - &written, BTreeSet::new(), "each variable is on a page");
 }
 
 /// `make definitions` writes them anew.
@@ -253,17 +286,20 @@ fn pages() -> Vec<String> {
 /// Returns the files of `docs` and `rabbitmq` that text files in this folder name, with their headings.
 fn names_of_files(folder: &Path) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
-    for entry in std::fs::read_dir(folder).unwrap() {
-        let path = entry.unwrap().path();
-        if path.is_dir() {
-            names.extend(names_of_files(&path));
-        } else if let Ok(text) = std::fs::read_to_string(&path) {
-            // Paths such as /etc/rabbitmq/rabbitmq.conf are not files of the repository.
-            for start in [r"\b(docs", r"[ `\x22(](rabbitmq"] {
-                let file = r"/[A-Za-z.-]+\.(?:md|sql|json|conf|config)\b(?:#[a-z-]+)?)";
-                names.extend(all(&format!("{start}{file}"), &text));
-            }
+    for (_, text) in text_files(folder) {
+        // Paths such as /etc/rabbitmq/rabbitmq.conf are not files of the repository.
+        for start in [r"\b(docs", r"[ `\x22(](rabbitmq"] {
+            let file = r"/[A-Za-z.-]+\.(?:md|sql|json|conf|config)\b(?:#[a-z-]+)?)";
+            names.extend(all(&format!("{start}{file}"), &text));
         }
     }
     names
+}
+
+/// Returns this file, or the files under this folder, with their texts. Binary files are left out.
+fn text_files(path: &Path) -> Vec<(PathBuf, String)> {
+    match std::fs::read_dir(path) {
+        Ok(entries) => entries.flat_map(|entry| text_files(&entry.unwrap().path())).collect(),
+        Err(_) => std::fs::read_to_string(path).map(|text| (path.to_owned(), text)).into_iter().collect(),
+    }
 }

@@ -15,8 +15,8 @@ use worker::Gateways;
 use crate::failure::Failure;
 use crate::renewed_gateway::RenewedGateway;
 use crate::settings::{
-    AccountSettings, AlipaySettings, GatewayName, GatewaySettings, HttpGatewaySettings, WeChatSettings, service_url,
-    with_previous_names,
+    AccountSettings, AlipaySettings, GatewayName, GatewaySettings, HttpGatewaySettings, WeChatSettings, env,
+    service_url, with_previous_names,
 };
 
 /// Returns the client of one gateway, or `None` if it has no settings.
@@ -114,16 +114,15 @@ fn wechat(settings: &WeChatSettings, environment: &Environment) -> Result<Option
         return Ok(None);
     };
     for (name, value) in [
-        ("OVERDUE_WECHAT_MCHID", Some(mchid)),
-        ("OVERDUE_WECHAT_APPID", settings.wechat_appid.as_ref()),
-        ("OVERDUE_WECHAT_SERIAL_NO", settings.wechat_serial_no.as_ref()),
+        (env::OVERDUE_WECHAT_MCHID, Some(mchid)),
+        (env::OVERDUE_WECHAT_APPID, settings.wechat_appid.as_ref()),
+        (env::OVERDUE_WECHAT_SERIAL_NO, settings.wechat_serial_no.as_ref()),
     ] {
         if value.is_some_and(|value| is_blank(value)) {
             return Err(Failure::settings(format!("{name} is blank")));
         }
     }
-    let missing =
-        |name: &str| Failure::settings(format!("WeChat Pay needs {name} in addition to OVERDUE_WECHAT_MCHID"));
+    let missing = |name| Failure::settings(format!("WeChat Pay needs {name} in addition to OVERDUE_WECHAT_MCHID"));
     let mut keys = Vec::new();
     for file in &settings.wechat_certificate_files {
         keys.push(VerificationKey::from_certificate(&read(file)?).map_err(|error| bad(file, error))?);
@@ -139,20 +138,20 @@ fn wechat(settings: &WeChatSettings, environment: &Environment) -> Result<Option
         }
     }
     let private_key_file =
-        settings.wechat_private_key_file.as_ref().ok_or_else(|| missing("OVERDUE_WECHAT_PRIVATE_KEY_FILE"))?;
+        settings.wechat_private_key_file.as_ref().ok_or_else(|| missing(env::OVERDUE_WECHAT_PRIVATE_KEY_FILE))?;
     let private_key_pem = String::from_utf8(read(private_key_file)?)
         .map_err(|_| Failure::settings(format!("{} is not in PEM form", private_key_file.display())))?;
-    let api_v3_key = api_v3_key.ok_or_else(|| missing("OVERDUE_WECHAT_API_V3_KEY"))?;
+    let api_v3_key = api_v3_key.ok_or_else(|| missing(env::OVERDUE_WECHAT_API_V3_KEY))?;
     let length = api_v3_key.expose_secret().trim().len();
     if length != 32 {
         return Err(Failure::settings(format!("OVERDUE_WECHAT_API_V3_KEY has {length} bytes, and must have 32 bytes")));
     }
     let client = WeChatPay::new(
         payment::WeChatSettings {
-            base_url: service_url(&settings.wechat_base_url, "OVERDUE_WECHAT_BASE_URL")?,
+            base_url: service_url(&settings.wechat_base_url, env::OVERDUE_WECHAT_BASE_URL)?,
             mchid: mchid.clone(),
-            appid: settings.wechat_appid.clone().ok_or_else(|| missing("OVERDUE_WECHAT_APPID"))?,
-            serial_no: settings.wechat_serial_no.clone().ok_or_else(|| missing("OVERDUE_WECHAT_SERIAL_NO"))?,
+            appid: settings.wechat_appid.clone().ok_or_else(|| missing(env::OVERDUE_WECHAT_APPID))?,
+            serial_no: settings.wechat_serial_no.clone().ok_or_else(|| missing(env::OVERDUE_WECHAT_SERIAL_NO))?,
             private_key_pem: private_key_pem.into(),
             api_v3_key,
             keys,
@@ -182,7 +181,7 @@ fn alipay(settings: &AlipaySettings, environment: &Environment) -> Result<Option
     let private_key_pem = String::from_utf8(read(private_key_file)?)
         .map_err(|_| Failure::settings(format!("{} is not in PEM form", private_key_file.display())))?;
     let settings = payment::AlipaySettings {
-        base_url: service_url(alipay_base_url, "OVERDUE_ALIPAY_BASE_URL")?,
+        base_url: service_url(alipay_base_url, env::OVERDUE_ALIPAY_BASE_URL)?,
         app_id: app_id.clone(),
         private_key_pem: private_key_pem.into(),
         public_key_pem: read(public_key_file)?,
@@ -222,7 +221,7 @@ pub(crate) fn signed_http_settings(settings: &HttpGatewaySettings) -> Result<Opt
         }
     };
     Ok(Some(SignedHttpSettings {
-        base_url: service_url(url, "OVERDUE_HTTP_GATEWAY_URL")?,
+        base_url: service_url(url, env::OVERDUE_HTTP_GATEWAY_URL)?,
         key_id: settings.http_gateway_key_id.clone(),
         secret,
         old_secret: settings.old_secret()?,

@@ -6,7 +6,7 @@ use reqwest::Client;
 
 use crate::failure::Failure;
 use crate::output::print;
-use crate::settings::address;
+use crate::settings::{address, env};
 
 /// Maximum time for the response of the process.
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -14,7 +14,7 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Address at which the process serves HTTP, as in its own settings
-    #[arg(long, env = "OVERDUE_LISTEN", value_parser = address, value_name = "ADDRESS:PORT")]
+    #[arg(long, env = env::OVERDUE_LISTEN.name, value_parser = address, value_name = "ADDRESS:PORT")]
     listen: SocketAddr,
     /// Check that the process can do its work (/readyz), not only that it is alive (/healthz). Do not use this check to
     /// restart processes: it also fails while a server is unavailable

@@ -8,7 +8,7 @@ use serde_json::Value;
 use tokio::sync::mpsc::UnboundedReceiver;
 
 use crate::failure::Failure;
-use crate::settings::{GatewaySettings, ReminderSettings, Tuning};
+use crate::settings::{GatewaySettings, ReminderSettings, Tuning, env};
 
 /// Simulator with the files that configure the roles for it. Dropping it stops the simulator and deletes the files.
 pub(super) struct DemoGateway {
@@ -73,7 +73,7 @@ impl DemoGateway {
         let mut arguments = ["demo", "--coalesce-window", "50ms"].map(str::to_owned).to_vec();
         arguments.extend(self.needs.flags.iter().map(|&flag| flag.to_owned()));
         for (name, value) in self.simulator.settings() {
-            let flag = name.trim_start_matches("OVERDUE_").to_lowercase().replace('_', "-");
+            let flag = name.trim_start_matches(env::PREFIX).to_lowercase().replace('_', "-");
             arguments.extend([format!("--{flag}"), value]);
         }
         let parsed = Standalone::try_parse_from(arguments).map_err(|error| Failure::settings(error.to_string()))?;

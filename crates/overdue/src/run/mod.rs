@@ -23,7 +23,8 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
 use crate::failure::Failure;
-use crate::settings::{HttpSettings, HumanDuration, LaneSettings, Role, RoleSettings, ignored_variables, positive};
+use crate::settings::env::{self, ArgExt as _};
+use crate::settings::{HttpSettings, HumanDuration, LaneSettings, Role, RoleSettings, positive};
 use crate::telemetry::{log_panics, write_last_lines};
 
 pub(crate) use self::roles::Roles;
@@ -36,11 +37,10 @@ pub(crate) struct Args {
     lanes: LaneSettings,
     #[command(flatten)]
     http: HttpSettings,
-    /// Roles to run; by default all that the settings allow. `api` and `console` need `--listen`
-    #[arg(long, env = "OVERDUE_ONLY", value_delimiter = ',', value_name = "ROLE,...")]
+    #[arg(long, variable = env::OVERDUE_ONLY, value_delimiter = ',', value_name = "ROLE,...")]
     only: Vec<Role>,
-    /// Time allowed for the roles to finish their work after SIGTERM or SIGINT
-    #[arg(long, env = "OVERDUE_SHUTDOWN_TIMEOUT", default_value_t = HumanDuration(SHUTDOWN_TIMEOUT), value_parser = positive, value_name = "DURATION")]
+    #[arg(long, variable = env::OVERDUE_SHUTDOWN_TIMEOUT, value_name = "DURATION")]
+    #[arg(default_value_t = HumanDuration(SHUTDOWN_TIMEOUT), value_parser = positive)]
     shutdown_timeout: HumanDuration,
     /// Interval between progress summaries in the log
     #[arg(long, hide = true, default_value_t = HumanDuration(REPORT_EVERY), value_parser = positive)]
@@ -55,7 +55,7 @@ pub(crate) const REPORT_EVERY: Duration = Duration::from_secs(10);
 
 pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     log_panics();
-    for variable in ignored_variables() {
+    for variable in env::ignored() {
         tracing::warn!(variable, "this variable has no effect; docs/operations.md lists the supported ones");
     }
     args.roles.check()?;

@@ -3,14 +3,13 @@ use std::path::PathBuf;
 use authorities::Authorities;
 use clap::Args;
 
+use super::env::{self, ArgExt as _};
 use crate::failure::Failure;
 
 /// Private certificate authorities.
 #[derive(Debug, Args)]
 pub(crate) struct AuthoritySettings {
-    /// File with certificates (PEM) of authorities that may sign the certificates of servers, in addition to those of
-    /// the system: for all calls over HTTPS, and for RabbitMQ
-    #[arg(long, env = "OVERDUE_CA_FILE", global = true, value_name = "FILE")]
+    #[arg(long, variable = env::OVERDUE_CA_FILE, global = true, value_name = "FILE")]
     ca_file: Option<PathBuf>,
 }
 

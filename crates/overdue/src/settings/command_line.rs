@@ -1,5 +1,6 @@
 //! Parser of the command line and of the environment variables that stand in for flags.
 
+use std::env::var_os;
 use std::ffi::{OsStr, OsString};
 
 use clap::builder::{Resettable, StyledStr};
@@ -9,6 +10,7 @@ use clap::{Arg, ArgMatches, Command, CommandFactory, Error, FromArgMatches};
 use text::bare;
 use url::Url;
 
+use super::env::OVERDUE_LOG_FORMAT;
 use crate::output::{print_error, print_json_lines};
 
 /// Parses the command line of this process, or prints the error and exits. The error names the variable if a value came
@@ -17,7 +19,7 @@ pub(crate) fn parse_command_line<T: CommandFactory + FromArgMatches>() -> Comman
     let arguments: Vec<OsString> = std::env::args_os().collect();
     parse(&arguments).unwrap_or_else(|error| {
         // Help is no error, and goes to standard output.
-        if !error.use_stderr() || !wants_json(&arguments, value_of(OsStr::new("OVERDUE_LOG_FORMAT"))) {
+        if !error.use_stderr() || !wants_json(&arguments, var_os(OVERDUE_LOG_FORMAT.name)) {
             error.exit();
         }
         print_json_lines();
@@ -52,7 +54,7 @@ fn parse<T: CommandFactory + FromArgMatches>(arguments: &[OsString]) -> Result<C
     // clap completes the names of values only when the command is built, and errors use those names.
     original.build();
     let from_variables = arguments_from_variables(&original, arguments);
-    let mut command = with_trimmed_variables(T::command(), &value_of);
+    let mut command = with_trimmed_variables(T::command(), &|name| var_os(name));
     command.build();
     let matches = command.try_get_matches_from_mut(arguments);
     let parsed = matches.and_then(|matches| {
@@ -122,7 +124,7 @@ fn arguments_from_variables(command: &Command, arguments: &[OsString]) -> Vec<(S
         })
     };
     let from_variable = |argument: &Arg| {
-        let name = argument.get_env().filter(|name| value_of(name).is_some())?;
+        let name = argument.get_env().filter(|name| var_os(name).is_some())?;
         (!is_on_command_line(argument)).then(|| (argument.to_string(), name.to_string_lossy().into_owned()))
     };
     let mut found: Vec<(String, String)> = command.get_arguments().filter_map(from_variable).collect();
@@ -147,39 +149,6 @@ fn with_variable(mut error: Error, from_variables: &[(String, String)]) -> Error
     }
     error
 }
-
-fn value_of(name: &OsStr) -> Option<OsString> {
-    std::env::var_os(name)
-}
-
-/// Returns the variables that are set but have no effect.
-pub(crate) fn ignored_variables() -> Vec<&'static str> {
-    IGNORED.into_iter().filter(|name| value_of(OsStr::new(name)).is_some_and(|value| !value.is_empty())).collect()
-}
-
-/// Variables that Overdue has read at some time. People may still set them and expect an effect.
-const IGNORED: [&str; 20] = [
-    "OVERDUE_DATABASE_CONNECT_TIMEOUT",
-    "OVERDUE_CONFIRM_TIMEOUT",
-    "OVERDUE_REPORT_EVERY",
-    "OVERDUE_BATCH_ORDERS_MAX",
-    "OVERDUE_PREFETCH_MESSAGES",
-    "OVERDUE_CLAIM_ORDERS_MAX",
-    "OVERDUE_CLAIM_LEASE",
-    "OVERDUE_UNKNOWN_ATTEMPTS_MAX",
-    "OVERDUE_HOLD_MAX",
-    "OVERDUE_OUTBOX_POLL",
-    "OVERDUE_HTTP_GATEWAY_MIN_CLOSE_AGE",
-    "OVERDUE_GATEWAY_ATTEMPTS_MAX",
-    "OVERDUE_GATEWAY_BACK_OFF_INITIAL",
-    "OVERDUE_GATEWAY_BACK_OFF_MAX",
-    "OVERDUE_GATEWAY_HOLD",
-    "OVERDUE_GATEWAY_USER_PAYING_WAIT",
-    "OVERDUE_GATEWAY_NOT_FOUND_GAP",
-    "OVERDUE_GATEWAY_PIPELINES",
-    "OVERDUE_AUDIT_GRACE",
-    "OVERDUE_AMQP_CONNECT_TIMEOUT",
-];
 
 #[cfg(test)]
 mod tests {

@@ -5,19 +5,17 @@ use clap::Args;
 use console::{Access, TrustedProxy, Users};
 use http::HeaderName;
 
+use super::env::{self, ArgExt as _};
 use crate::failure::Failure;
 
 /// Access to the console at /console.
 #[derive(Debug, Clone, Default, Args)]
 #[command(next_help_heading = "Console")]
 pub(crate) struct ConsoleSettings {
-    /// TOML file with the users of the console: a role and a hashed password for each. Without it, and without a
-    /// trusted proxy, the console is only served if no other machine can connect
-    #[arg(long, env = "OVERDUE_CONSOLE_USERS_FILE", value_name = "FILE")]
+    #[arg(long, variable = env::OVERDUE_CONSOLE_USERS_FILE, value_name = "FILE")]
     console_users_file: Option<PathBuf>,
-    /// Header in which a proxy names the user that it has authenticated, and the addresses of the proxy. Users who are
-    /// not in the file may only read
-    #[arg(long, env = "OVERDUE_CONSOLE_TRUST_HEADER", value_name = "HEADER=ADDRESS,...", value_parser = trusted)]
+    #[arg(long, variable = env::OVERDUE_CONSOLE_TRUST_HEADER, value_name = "HEADER=ADDRESS,...")]
+    #[arg(value_parser = trusted)]
     console_trust_header: Option<Trusted>,
 }
 

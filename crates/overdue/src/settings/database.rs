@@ -6,19 +6,18 @@ use database::{DatabaseUrl, STATEMENT_TIMEOUT};
 use secrecy::SecretString;
 
 use super::duration::{HumanDuration, positive_up_to_a_day};
-use super::secret::url_or_file;
+use super::env::{self, ArgExt as _};
+use super::secret::{bare_url, value_or_file};
 use crate::failure::Failure;
 
 #[derive(Debug, Clone, Args)]
 pub(crate) struct DatabaseSettings {
-    /// URL of PostgreSQL: `postgres://user:password@host:port/database?sslmode=verify-full&sslrootcert=ca.pem`
-    #[arg(long, env = "OVERDUE_DATABASE_URL", hide_env_values = true, value_name = "URL")]
+    #[arg(long, variable = env::OVERDUE_DATABASE_URL, hide_env_values = true, value_name = "URL")]
     database_url: Option<SecretString>,
-    /// File with the URL of PostgreSQL
-    #[arg(long, env = "OVERDUE_DATABASE_URL_FILE", value_name = "FILE")]
+    #[arg(long, variable = env::OVERDUE_DATABASE_URL_FILE, value_name = "FILE")]
     database_url_file: Option<PathBuf>,
-    /// Time that a statement may take, including waits for locks
-    #[arg(long, env = "OVERDUE_STATEMENT_TIMEOUT", default_value_t = HumanDuration(STATEMENT_TIMEOUT), value_parser = positive_up_to_a_day, value_name = "DURATION")]
+    #[arg(long, variable = env::OVERDUE_STATEMENT_TIMEOUT, value_name = "DURATION")]
+    #[arg(default_value_t = HumanDuration(STATEMENT_TIMEOUT), value_parser = positive_up_to_a_day)]
     pub(crate) statement_timeout: HumanDuration,
 }
 
@@ -34,7 +33,8 @@ impl DatabaseSettings {
     }
 
     pub(crate) fn url(&self) -> Result<DatabaseUrl, Failure> {
-        let url = url_or_file("OVERDUE_DATABASE_URL", self.database_url.as_ref(), self.database_url_file.as_ref())?;
+        let variables = [env::OVERDUE_DATABASE_URL, env::OVERDUE_DATABASE_URL_FILE];
+        let url = value_or_file(&self.database_url, &self.database_url_file, variables)?.map(bare_url);
         let needed = || Failure::settings("this command needs --database-url (OVERDUE_DATABASE_URL)".to_owned());
         Ok(DatabaseUrl::parse(&url.ok_or_else(needed)?)?.kept_in(self.database_url_file.clone()))
     }

@@ -8,21 +8,22 @@ use order::CloseRules;
 use retry::Policy;
 
 use super::duration::{HumanDuration, positive, positive_up_to_a_day};
+use super::env::{self, ArgExt as _};
 use crate::failure::Failure;
 
 #[derive(Debug, Clone, Args)]
 pub(super) struct CallSettings {
-    /// Maximum number of concurrent calls to one gateway, per process
-    #[arg(long, env = "OVERDUE_GATEWAY_CALLS_IN_FLIGHT_MAX", default_value_t = calls_in_flight_max(), value_parser = clap::value_parser!(u16).range(1..), value_name = "CALLS")]
+    #[arg(long, variable = env::OVERDUE_GATEWAY_CALLS_IN_FLIGHT_MAX, value_name = "CALLS")]
+    #[arg(default_value_t = calls_in_flight_max(), value_parser = clap::value_parser!(u16).range(1..))]
     gateway_calls_in_flight_max: u16,
-    /// Maximum number of calls per second to one gateway, per process; 0: unlimited
-    #[arg(long, env = "OVERDUE_GATEWAY_CALLS_PER_SECOND_MAX", default_value_t = calls_per_second_max(), value_name = "CALLS")]
+    #[arg(long, variable = env::OVERDUE_GATEWAY_CALLS_PER_SECOND_MAX, value_name = "CALLS")]
+    #[arg(default_value_t = calls_per_second_max())]
     gateway_calls_per_second_max: u32,
-    /// Time that a call to a gateway may take
-    #[arg(long, env = "OVERDUE_GATEWAY_CALL_TIMEOUT", default_value_t = HumanDuration(defaults().call_timeout), value_parser = call_timeout, value_name = "DURATION")]
+    #[arg(long, variable = env::OVERDUE_GATEWAY_CALL_TIMEOUT, value_name = "DURATION")]
+    #[arg(default_value_t = HumanDuration(defaults().call_timeout), value_parser = call_timeout)]
     pub(super) gateway_call_timeout: HumanDuration,
-    /// Time after which a trade that the gateway did not find is queried once more, even if its order is closed by then
-    #[arg(long, env = "OVERDUE_GATEWAY_LOOK_AGAIN_AFTER", default_value_t = HumanDuration(defaults().look_again_after), value_parser = positive_up_to_a_day, value_name = "DURATION")]
+    #[arg(long, variable = env::OVERDUE_GATEWAY_LOOK_AGAIN_AFTER, value_name = "DURATION")]
+    #[arg(default_value_t = HumanDuration(defaults().look_again_after), value_parser = positive_up_to_a_day)]
     gateway_look_again_after: HumanDuration,
     /// Number of unsuccessful attempts at a payment after which its order is parked
     #[arg(long, hide = true, value_parser = clap::value_parser!(u32).range(1..))]

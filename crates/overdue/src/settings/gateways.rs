@@ -3,6 +3,7 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 use payment::{Alipay, WeChatPay};
 
+use super::env::{self, ArgExt as _};
 use super::gateway_accounts::AccountSettings;
 use super::gateway_calls::CallSettings;
 use super::previous_accounts::PreviousAccounts;
@@ -12,9 +13,7 @@ use crate::failure::Failure;
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Payment gateways")]
 pub(crate) struct GatewaySettings {
-    /// Payment gateway of orders that have no row in the table `payments`: none, wechat, alipay or http. Must be the
-    /// same for all processes; may be omitted once a process has registered it
-    #[arg(long = "gateway", env = "OVERDUE_GATEWAY", value_name = "NAME")]
+    #[arg(long = "gateway", variable = env::OVERDUE_GATEWAY, value_name = "NAME")]
     pub(crate) default: Option<GatewayName>,
     #[command(flatten)]
     pub(crate) accounts: AccountSettings,

@@ -1,24 +1,14 @@
 use clap::Args;
 use order::{Lane, Lanes, Shards};
 
+use super::env::{self, ArgExt as _};
+
 #[derive(Debug, Clone, Args)]
 pub(crate) struct LaneSettings {
-    /// Payment timeouts of the shop. Each gets a lane in addition to the standard ones (1s 5s 30s 2m 10m 15m 30m 2h 12h
-    /// 1d). Must be the same for `topology` and for every role. If the list begins with `few`, Overdue uses no lanes
-    /// but these, for a RabbitMQ that allows few queues
-    #[arg(
-        long,
-        env = "OVERDUE_PAYMENT_TIMEOUTS",
-        default_value = "30m",
-        value_delimiter = ',',
-        value_parser = timeout,
-        value_name = "DURATION,..."
-    )]
+    #[arg(long, variable = env::OVERDUE_PAYMENT_TIMEOUTS, value_delimiter = ',', value_name = "DURATION,...")]
+    #[arg(default_value = "30m", value_parser = timeout)]
     payment_timeouts: Vec<PaymentTimeout>,
-    /// Number of queues over which each lane and each due queue is spread, so that the nodes of a cluster share the
-    /// work. Must be the same for `topology` and for every role. May be increased at any time, but not decreased while
-    /// messages wait
-    #[arg(long, env = "OVERDUE_SHARDS", default_value = "1", value_parser = shards, value_name = "COUNT")]
+    #[arg(long, variable = env::OVERDUE_SHARDS, default_value = "1", value_parser = shards, value_name = "COUNT")]
     shards: Shards,
 }
 

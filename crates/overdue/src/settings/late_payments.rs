@@ -5,16 +5,16 @@ use order::LatePayments;
 use store::LatePaymentRule;
 
 use super::duration::{HumanDuration, positive};
+use super::env::{self, ArgExt as _};
 
 /// Settings for payments that arrive after the close.
 #[derive(Debug, Clone, Copy, Args)]
 pub(crate) struct LatePaymentSettings {
-    /// `refund` a payment whose order has closed, or `accept` it if the stock is still available. All processes need
-    /// the same value
-    #[arg(long, env = "OVERDUE_LATE_PAYMENTS", default_value_t = LatePaymentRule::default().treatment, value_name = "refund|accept")]
+    #[arg(long, variable = env::OVERDUE_LATE_PAYMENTS, value_name = "refund|accept")]
+    #[arg(default_value_t = LatePaymentRule::default().treatment)]
     late_payments: LatePayments,
-    /// Time after the close within which a payment must be made to be accepted. All processes need the same value
-    #[arg(long, env = "OVERDUE_LATE_PAYMENTS_WITHIN", default_value_t = HumanDuration(LatePaymentRule::default().within), value_parser = grace, value_name = "DURATION")]
+    #[arg(long, variable = env::OVERDUE_LATE_PAYMENTS_WITHIN, value_name = "DURATION")]
+    #[arg(default_value_t = HumanDuration(LatePaymentRule::default().within), value_parser = grace)]
     late_payments_within: HumanDuration,
 }
 

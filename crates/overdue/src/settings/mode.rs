@@ -2,21 +2,14 @@ use clap::Args;
 use clap::builder::BoolishValueParser;
 use store::Mode;
 
+use super::env::{self, ArgExt as _};
+
 /// Mode of a process.
 #[derive(Debug, Clone, Copy, Default, Args)]
 pub(crate) struct ModeSettings {
-    /// Only record what Overdue would do with orders, for `overdue watch`, and change none. All processes need the same
-    /// value
-    #[arg(
-        long,
-        env = "OVERDUE_WATCH",
-        value_parser = BoolishValueParser::new(),
-        num_args = 0..=1,
-        default_value = "false",
-        default_missing_value = "true",
-        action = clap::ArgAction::Set,
-        value_name = "BOOL"
-    )]
+    #[arg(long, variable = env::OVERDUE_WATCH, value_name = "BOOL")]
+    #[arg(value_parser = BoolishValueParser::new(), num_args = 0..=1, default_value = "false")]
+    #[arg(default_missing_value = "true", action = clap::ArgAction::Set)]
     pub(crate) watch: bool,
 }
 

@@ -6,18 +6,16 @@ use std::ffi::OsString;
 use clap::builder::Resettable;
 use clap::{Arg, ArgMatches, Args, Command, Error, FromArgMatches};
 
+use super::env::{PREFIX, PREVIOUS_PREFIX};
 use super::gateway_accounts::AccountSettings;
 
 /// Settings of the previous accounts. Their trades are queried there until they have ended.
 #[derive(Debug, Clone)]
 pub(crate) struct PreviousAccounts(pub(crate) AccountSettings);
 
-/// Beginning of all variables, and of those for previous accounts.
-const PREFIXES: (&str, &str) = ("OVERDUE_", "OVERDUE_PREVIOUS_");
-
 /// Changes the names of variables in a message about the settings to those of the previous accounts.
 pub(crate) fn with_previous_names(message: &str) -> String {
-    message.replace(PREFIXES.0, PREFIXES.1)
+    message.replace(PREFIX, PREVIOUS_PREFIX)
 }
 
 fn arguments() -> Command {

@@ -2,14 +2,14 @@ use clap::Args;
 use order::ReminderTimes;
 
 use super::duration::{HumanDuration, duration};
+use super::env::{self, ArgExt as _};
 use crate::failure::Failure;
 
 /// Settings of reminders.
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct ReminderSettings {
-    /// Worker and sweep: times before the deadline at which an unpaid order gets the event order.expiring; default:
-    /// none
-    #[arg(long, env = "OVERDUE_REMIND_BEFORE", value_delimiter = ',', value_parser = reminder_time, value_name = "DURATION,...")]
+    #[arg(long, variable = env::OVERDUE_REMIND_BEFORE, value_delimiter = ',', value_name = "DURATION,...")]
+    #[arg(value_parser = reminder_time)]
     pub(crate) remind_before: Vec<HumanDuration>,
 }
 

@@ -3,13 +3,12 @@ use std::time::Duration;
 use clap::Args;
 
 use super::duration::{HumanDuration, duration};
+use super::env::{self, ArgExt as _};
 
 /// Retention of settled orders.
 #[derive(Debug, Clone, Copy, Default, Args)]
 pub(crate) struct RetentionSettings {
-    /// Time after its end at which the sweep deletes a settled order with its log, payments and refunds, such as
-    /// `90days`; default: never
-    #[arg(long, env = "OVERDUE_KEEP_ORDERS", value_parser = retention, value_name = "DURATION")]
+    #[arg(long, variable = env::OVERDUE_KEEP_ORDERS, value_parser = retention, value_name = "DURATION")]
     pub(crate) keep_orders: Option<HumanDuration>,
 }
 

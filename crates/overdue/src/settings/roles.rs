@@ -5,6 +5,7 @@ use relay::RelaySettings;
 use worker::{PipelineSettings, SweepSettings};
 
 use super::duration::{HumanDuration, duration, positive_up_to_a_day, up_to_a_day};
+use super::env::{self, ArgExt as _};
 use super::{
     BrokerSettings, DatabaseSettings, GatewaySettings, LatePaymentSettings, ModeSettings, ReminderSettings,
     RetentionSettings, ShopSettings, TimerSettings, WebhookSettings,
@@ -79,21 +80,22 @@ impl Role {
 /// Limits and intervals of the roles. The defaults suit one machine.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Tuning {
-    /// Worker: number of concurrent pipelines, each with a connection to the database
-    #[arg(long, env = "OVERDUE_PIPELINES", default_value_t = default_pipelines(), value_parser = clap::value_parser!(u16).range(1..=64), value_name = "COUNT")]
+    #[arg(long, variable = env::OVERDUE_PIPELINES, value_name = "COUNT")]
+    #[arg(default_value_t = default_pipelines(), value_parser = clap::value_parser!(u16).range(1..=64))]
     pub(crate) pipelines: u16,
     /// Maximum difference between the deadlines of orders that share a message. Each order still closes at its own
     /// deadline
-    #[arg(long, hide = true, default_value_t = HumanDuration(COALESCE_WINDOW), value_parser = duration, value_name = "DURATION")]
+    #[arg(long, hide = true, value_name = "DURATION")]
+    #[arg(default_value_t = HumanDuration(COALESCE_WINDOW), value_parser = duration)]
     coalesce_window: HumanDuration,
-    /// Relay: `source` of events, a URI reference. Use a different one for each deployment
-    #[arg(long, env = "OVERDUE_EVENT_SOURCE", default_value_t = RelaySettings::default().event_source, value_parser = event_source, value_name = "URI")]
+    #[arg(long, variable = env::OVERDUE_EVENT_SOURCE, value_name = "URI")]
+    #[arg(default_value_t = RelaySettings::default().event_source, value_parser = event_source)]
     event_source: String,
-    /// Sweep: time between two rounds, randomly varied by up to 50 %
-    #[arg(long, env = "OVERDUE_SWEEP_EVERY", default_value_t = HumanDuration(SweepSettings::default().every), value_parser = positive_up_to_a_day, value_name = "DURATION")]
+    #[arg(long, variable = env::OVERDUE_SWEEP_EVERY, value_name = "DURATION")]
+    #[arg(default_value_t = HumanDuration(SweepSettings::default().every), value_parser = positive_up_to_a_day)]
     sweep_every: HumanDuration,
-    /// Sweep: time after the deadline before the sweep closes an order whose message has not arrived
-    #[arg(long, env = "OVERDUE_SWEEP_GRACE", default_value_t = HumanDuration(SweepSettings::default().grace), value_parser = up_to_a_day, value_name = "DURATION")]
+    #[arg(long, variable = env::OVERDUE_SWEEP_GRACE, value_name = "DURATION")]
+    #[arg(default_value_t = HumanDuration(SweepSettings::default().grace), value_parser = up_to_a_day)]
     sweep_grace: HumanDuration,
     /// Worker: number of orders that fills a batch. A smaller batch is settled if no more messages have arrived
     #[arg(long, hide = true, value_parser = clap::value_parser!(u32).range(1..=65_536))]

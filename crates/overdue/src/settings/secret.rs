@@ -1,57 +1,51 @@
 use std::path::{Path, PathBuf};
 
-use secrecy::SecretString;
+use secrecy::{ExposeSecret, SecretString};
 
+use super::env::Variable;
 use crate::failure::Failure;
 
-/// Returns the secret, or the content of the file that holds it, without a line end at its end. `name` is the variable
-/// of the secret. The variable of the file is `name` followed by `_FILE`.
-pub(crate) fn value_or_file(
-    name: &str,
-    value: Option<&SecretString>,
-    file: Option<&PathBuf>,
+/// Returns the secret, or the content of the file that holds it, without a final line end. Errors name `variables`:
+/// that of the secret, and that of its file.
+pub(super) fn value_or_file(
+    value: &Option<SecretString>,
+    file: &Option<PathBuf>,
+    [name, file_name]: [Variable; 2],
 ) -> Result<Option<SecretString>, Failure> {
     match (value, file) {
         (Some(_), Some(_)) => {
-            Err(Failure::settings(format!("{name} and {name}_FILE are both set: set only one of them")))
+            Err(Failure::settings(format!("{name} and {file_name} are both set: set only one of them")))
         }
-        (Some(value), None) => Ok(Some(text::without_line_end(secrecy::ExposeSecret::expose_secret(value)).into())),
-        (None, Some(file)) => read(name, file).map(Some),
+        (Some(value), None) => Ok(Some(text::without_line_end(value.expose_secret()).into())),
+        (None, Some(file)) => read(file_name, file).map(Some),
         (None, None) => Ok(None),
     }
 }
 
-/// Returns the URL, or the content of the file that holds it, without blanks and quotes around it.
-pub(crate) fn url_or_file(
-    name: &str,
-    value: Option<&SecretString>,
-    file: Option<&PathBuf>,
-) -> Result<Option<SecretString>, Failure> {
-    let url = value_or_file(name, value, file)?;
-    Ok(url.map(|url| text::bare(secrecy::ExposeSecret::expose_secret(&url)).into()))
+/// Returns the URL without blanks and quotes around it.
+pub(super) fn bare_url(url: SecretString) -> SecretString {
+    text::bare(url.expose_secret()).into()
 }
 
-fn read(name: &str, file: &Path) -> Result<SecretString, Failure> {
-    let unreadable =
-        |reason: String| Failure::settings(format!("{name}_FILE: cannot read {}: {reason}", file.display()));
-    let text = text::read(file).map_err(|error| unreadable(error.to_string()))?;
-    let value: SecretString = text::without_line_end(&text).into();
-    if secrecy::ExposeSecret::expose_secret(&value).is_empty() {
-        return Err(unreadable("the file is empty".to_owned()));
+fn read(name: Variable, file: &Path) -> Result<SecretString, Failure> {
+    let unreadable = |reason: &str| Failure::settings(format!("{name}: cannot read {}: {reason}", file.display()));
+    match text::without_line_end(&text::read(file).map_err(|error| unreadable(&error.to_string()))?) {
+        "" => Err(unreadable("the file is empty")),
+        value => Ok(value.into()),
     }
-    Ok(value)
 }
 
 #[cfg(test)]
 mod tests {
-    use secrecy::ExposeSecret;
-
     use super::*;
+    use crate::settings::env;
+
+    const TOKEN: [Variable; 2] = [env::OVERDUE_API_TOKEN, env::OVERDUE_API_TOKEN_FILE];
 
     fn value_from_file(content: &[u8]) -> Result<String, String> {
         let file = std::env::temp_dir().join(format!("overdue-secret-{}-{}", std::process::id(), content.len()));
         std::fs::write(&file, content).unwrap();
-        let value = value_or_file("OVERDUE_API_TOKEN", None, Some(&file));
+        let value = value_or_file(&None, &Some(file.clone()), TOKEN);
         std::fs::remove_file(&file).unwrap();
         value.map(|value| value.unwrap().expose_secret().to_owned()).map_err(|failure| failure.to_string())
     }
@@ -68,9 +62,9 @@ mod tests {
 
     #[test]
     fn a_value_and_a_file_exclude_each_other() {
-        let both = value_or_file("OVERDUE_API_TOKEN", Some(&"secret".into()), Some(&"file".into()));
+        let both = value_or_file(&Some("secret".into()), &Some("file".into()), TOKEN);
         assert!(both.unwrap_err().to_string().contains("OVERDUE_API_TOKEN_FILE"));
-        let missing = value_or_file("OVERDUE_API_TOKEN", None, Some(&"/nowhere/file".into()));
+        let missing = value_or_file(&None, &Some("/nowhere/file".into()), TOKEN);
         assert!(missing.unwrap_err().to_string().contains("/nowhere/file"));
     }
 }

@@ -1,10 +1,12 @@
+use std::fmt::Display;
+
 use url::{Host, Url};
 
 use crate::failure::Failure;
 
 /// Checks the URL of a gateway or of the shop's service. Calls must use TLS or stay on this machine. `name` is the
 /// variable of the URL.
-pub(crate) fn service_url(url: &Url, name: &str) -> Result<Url, Failure> {
+pub(crate) fn service_url(url: &Url, name: impl Display) -> Result<Url, Failure> {
     let is_local = match url.host() {
         Some(Host::Domain(host)) => host == "localhost",
         Some(Host::Ipv4(ip)) => ip.is_loopback(),

@@ -9,8 +9,9 @@ use secrecy::SecretString;
 use url::Url;
 
 use super::duration::HumanDuration;
+use super::env::{self, ArgExt as _};
 use super::gateway_calls::call_timeout;
-use super::secret::{url_or_file, value_or_file};
+use super::secret::{bare_url, value_or_file};
 use super::service_url::service_url;
 use crate::failure::Failure;
 
@@ -18,45 +19,36 @@ use crate::failure::Failure;
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Orders in the shop")]
 pub(crate) struct ShopSettings {
-    /// File that describes orders in the shop's own MySQL or MariaDB, and how to close them (docs/mysql.md)
-    #[arg(long, env = "OVERDUE_SHOP_FILE", value_name = "FILE")]
+    #[arg(long, variable = env::OVERDUE_SHOP_FILE, value_name = "FILE")]
     shop_file: Option<PathBuf>,
     #[command(flatten)]
     database: ShopDatabaseSettings,
-    /// URL of the service that stores all orders and implements the contract `orders/1` (docs/order-service.md)
-    #[arg(long, env = "OVERDUE_SHOP_URL", value_name = "URL")]
+    #[arg(long, variable = env::OVERDUE_SHOP_URL, value_name = "URL")]
     shop_url: Option<Url>,
-    /// Name of the secret that the shop's service shares with Overdue
-    #[arg(long, env = "OVERDUE_SHOP_KEY_ID", default_value = "overdue", value_name = "NAME")]
+    #[arg(long, variable = env::OVERDUE_SHOP_KEY_ID, default_value = "overdue", value_name = "NAME")]
     shop_key_id: String,
-    /// Secret that signs requests to the shop's service and its responses, 32 bytes or more
-    #[arg(long, env = "OVERDUE_SHOP_SECRET", hide_env_values = true, value_name = "SECRET")]
+    #[arg(long, variable = env::OVERDUE_SHOP_SECRET, hide_env_values = true, value_name = "SECRET")]
     shop_secret: Option<SecretString>,
-    /// File with the secret of the shop's service
-    #[arg(long, env = "OVERDUE_SHOP_SECRET_FILE", value_name = "FILE")]
+    #[arg(long, variable = env::OVERDUE_SHOP_SECRET_FILE, value_name = "FILE")]
     shop_secret_file: Option<PathBuf>,
-    /// Previous secret of the shop's service, which stays valid while the secret is being changed
-    #[arg(long, env = "OVERDUE_SHOP_OLD_SECRET", hide_env_values = true, value_name = "SECRET")]
+    #[arg(long, variable = env::OVERDUE_SHOP_OLD_SECRET, hide_env_values = true, value_name = "SECRET")]
     shop_old_secret: Option<SecretString>,
-    /// File with the previous secret of the shop's service
-    #[arg(long, env = "OVERDUE_SHOP_OLD_SECRET_FILE", value_name = "FILE")]
+    #[arg(long, variable = env::OVERDUE_SHOP_OLD_SECRET_FILE, value_name = "FILE")]
     shop_old_secret_file: Option<PathBuf>,
-    /// Time that a call to the shop's service may take
-    #[arg(long, env = "OVERDUE_SHOP_CALL_TIMEOUT", default_value_t = HumanDuration(CALL_TIMEOUT), value_parser = call_timeout, value_name = "DURATION")]
+    #[arg(long, variable = env::OVERDUE_SHOP_CALL_TIMEOUT, value_name = "DURATION")]
+    #[arg(default_value_t = HumanDuration(CALL_TIMEOUT), value_parser = call_timeout)]
     shop_call_timeout: HumanDuration,
-    /// Maximum number of concurrent calls to the shop's service, per process
-    #[arg(long, env = "OVERDUE_SHOP_CALLS_IN_FLIGHT_MAX", default_value_t = CALLS_IN_FLIGHT_MAX, value_parser = clap::value_parser!(u16).range(1..), value_name = "CALLS")]
+    #[arg(long, variable = env::OVERDUE_SHOP_CALLS_IN_FLIGHT_MAX, value_name = "CALLS")]
+    #[arg(default_value_t = CALLS_IN_FLIGHT_MAX, value_parser = clap::value_parser!(u16).range(1..))]
     shop_calls_in_flight_max: u16,
 }
 
 /// URL of the shop's database.
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct ShopDatabaseSettings {
-    /// URL of the shop's database, instead of that in its file: `mysql://user:password@host:3306/database`
-    #[arg(long, env = "OVERDUE_SHOP_DATABASE_URL", hide_env_values = true, value_name = "URL")]
+    #[arg(long, variable = env::OVERDUE_SHOP_DATABASE_URL, hide_env_values = true, value_name = "URL")]
     shop_database_url: Option<SecretString>,
-    /// File with the URL of the shop's database
-    #[arg(long, env = "OVERDUE_SHOP_DATABASE_URL_FILE", value_name = "FILE")]
+    #[arg(long, variable = env::OVERDUE_SHOP_DATABASE_URL_FILE, value_name = "FILE")]
     shop_database_url_file: Option<PathBuf>,
 }
 
@@ -68,10 +60,10 @@ impl ShopDatabaseSettings {
 
     /// Returns the URL, or `None` if the shop's file has it.
     pub(crate) fn url(&self) -> Result<Option<ShopUrl>, Failure> {
-        const NAME: &str = "OVERDUE_SHOP_DATABASE_URL";
-        let url = url_or_file(NAME, self.shop_database_url.as_ref(), self.shop_database_url_file.as_ref())?;
+        let variables = [env::OVERDUE_SHOP_DATABASE_URL, env::OVERDUE_SHOP_DATABASE_URL_FILE];
+        let url = value_or_file(&self.shop_database_url, &self.shop_database_url_file, variables)?.map(bare_url);
         let parsed = url.map(|url| ShopUrl::parse(&url)).transpose();
-        parsed.map_err(|mistake| Failure::settings(format!("{NAME}: {mistake}")))
+        parsed.map_err(|mistake| Failure::settings(format!("{}: {mistake}", env::OVERDUE_SHOP_DATABASE_URL)))
     }
 }
 
@@ -127,7 +119,7 @@ impl ShopSettings {
                 return Err(Failure::settings(advice.to_owned()));
             }
         };
-        self.service_at(service_url(url, "OVERDUE_SHOP_URL")?, secret).map(Some)
+        self.service_at(service_url(url, env::OVERDUE_SHOP_URL)?, secret).map(Some)
     }
 
     /// Returns the settings of the service that records payments, which the file of the shop names.
@@ -139,16 +131,17 @@ impl ShopSettings {
     }
 
     fn secret(&self) -> Result<Option<SecretString>, Failure> {
-        value_or_file("OVERDUE_SHOP_SECRET", self.shop_secret.as_ref(), self.shop_secret_file.as_ref())
+        let variables = [env::OVERDUE_SHOP_SECRET, env::OVERDUE_SHOP_SECRET_FILE];
+        value_or_file(&self.shop_secret, &self.shop_secret_file, variables)
     }
 
     fn service_at(&self, base_url: Url, secret: SecretString) -> Result<ShopServiceSettings, Failure> {
-        let (old, old_file) = (self.shop_old_secret.as_ref(), self.shop_old_secret_file.as_ref());
+        let variables = [env::OVERDUE_SHOP_OLD_SECRET, env::OVERDUE_SHOP_OLD_SECRET_FILE];
         Ok(ShopServiceSettings {
             base_url,
             key_id: self.shop_key_id.clone(),
             secret,
-            old_secret: value_or_file("OVERDUE_SHOP_OLD_SECRET", old, old_file)?,
+            old_secret: value_or_file(&self.shop_old_secret, &self.shop_old_secret_file, variables)?,
             call_timeout: self.shop_call_timeout.0,
             calls_in_flight_max: self.shop_calls_in_flight_max.into(),
         })

@@ -5,6 +5,7 @@ use order::{TimerId, check_kind};
 use worker::SweepSettings;
 
 use super::duration::{HumanDuration, positive};
+use super::env::{self, ArgExt as _};
 use crate::failure::Failure;
 
 /// Settings of timers.
@@ -12,8 +13,8 @@ use crate::failure::Failure;
 pub(crate) struct TimerSettings {
     #[command(flatten)]
     pub(crate) kinds: TimerKinds,
-    /// Sweep: time after which timers that fired or were cancelled are deleted
-    #[arg(long, env = "OVERDUE_KEEP_TIMERS", default_value_t = HumanDuration(SweepSettings::default().keep_timers), value_parser = positive, value_name = "DURATION")]
+    #[arg(long, variable = env::OVERDUE_KEEP_TIMERS, value_name = "DURATION")]
+    #[arg(default_value_t = HumanDuration(SweepSettings::default().keep_timers), value_parser = positive)]
     pub(crate) keep_timers: HumanDuration,
 }
 
@@ -28,9 +29,8 @@ impl Default for TimerSettings {
 /// Kinds of timers that the deployment uses.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct TimerKinds {
-    /// Kinds of timers that are allowed; default: all. Other timers are refused, and parked if they are due. Must be
-    /// the same for every process
-    #[arg(long, env = "OVERDUE_TIMER_KINDS", value_delimiter = ',', value_parser = timer_kind, value_name = "KIND,...")]
+    #[arg(long, variable = env::OVERDUE_TIMER_KINDS, value_delimiter = ',', value_name = "KIND,...")]
+    #[arg(value_parser = timer_kind)]
     timer_kinds: Vec<String>,
 }
 

@@ -5,14 +5,13 @@ use clap::Args;
 use order::Lanes;
 use webhook::{Endpoint, read_endpoints};
 
+use super::env::{self, ArgExt as _};
 use crate::failure::Failure;
 
 /// Endpoints that receive events over HTTP.
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct WebhookSettings {
-    /// TOML file with the endpoints of webhooks (docs/webhooks.md). Must be the same for every process with the role
-    /// webhooks and for `topology declare`
-    #[arg(long, env = "OVERDUE_WEBHOOKS", value_name = "FILE")]
+    #[arg(long, variable = env::OVERDUE_WEBHOOKS, value_name = "FILE")]
     pub(crate) webhooks: Option<PathBuf>,
 }
 

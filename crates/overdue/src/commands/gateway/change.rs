@@ -8,6 +8,7 @@ use store::{Mode, OpenTrades, Processes, RegisteredGateway};
 use crate::failure::Failure;
 use crate::output::print;
 use crate::settings::GatewayName;
+use crate::settings::env::PREVIOUS_PREFIX;
 
 /// Treatment of the open payments of an account that is to be forgotten.
 #[derive(Debug, Clone, Copy, clap::Args)]
@@ -126,8 +127,8 @@ fn of_a_copy(name: &str, owner: &str) -> Failure {
 async fn keep(client: &Client, gateway: &RegisteredGateway, trades: &OpenTrades) -> Result<Failure, Failure> {
     let name = &gateway.name;
     let settings = match store::gateway_of(name) {
-        "http" => "OVERDUE_PREVIOUS_HTTP_GATEWAY_…".to_owned(),
-        gateway => format!("OVERDUE_PREVIOUS_{}_…", gateway.to_uppercase()),
+        "http" => format!("{PREVIOUS_PREFIX}HTTP_GATEWAY_…"),
+        gateway => format!("{PREVIOUS_PREFIX}{}_…", gateway.to_uppercase()),
     };
     let account = gateway.account.as_deref().unwrap_or(name);
     let mut refusal = format!("customers can still pay these orders at {account}, so the account is kept: {trades}. ");
