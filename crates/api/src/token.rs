@@ -1,26 +1,24 @@
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use secrecy::{ExposeSecret, SecretString};
 use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
+use text::{ReloadOptions, Reloadable};
 
 /// Bearer token for the order service. Only its hash is kept in memory.
 #[derive(Clone)]
 pub struct Token {
-    state: Arc<Mutex<State>>,
+    hash: Arc<Reloadable<Hash>>,
     /// File that contains the token, if there is one.
     file: Option<PathBuf>,
 }
 
-struct State {
-    hash: [u8; 32],
-    read_at: Instant,
-}
+type Hash = [u8; 32];
 
 /// Minimum time between two reads of the file, however many wrong tokens arrive.
-const READ_EVERY: Duration = Duration::from_secs(1);
+const READ_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Reason why a text cannot be a token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -38,19 +36,10 @@ impl Token {
     pub const BYTES_MIN: usize = 16;
 
     /// Creates a token from at least [`Token::BYTES_MIN`] visible ASCII characters.
-    ///
-    /// # Errors
-    /// [`BadToken`] names the rule that the text breaks.
     pub fn new(token: &SecretString) -> Result<Self, BadToken> {
-        let token = token.expose_secret().as_bytes();
-        if let Some(place) = token.iter().position(|byte| !byte.is_ascii_graphic()) {
-            return Err(BadToken::Unsendable(place + 1));
-        }
-        if token.len() < Self::BYTES_MIN {
-            return Err(BadToken::TooShort);
-        }
-        let state = State { hash: Sha256::digest(token).into(), read_at: Instant::now() };
-        Ok(Self { state: Arc::new(Mutex::new(state)), file: None })
+        let first_read_at = Some(Instant::now());
+        let options = ReloadOptions { read_interval: READ_INTERVAL, first_read_at, ..ReloadOptions::default() };
+        Ok(Self { hash: Arc::new(Reloadable::with_options(hash(token.expose_secret())?, options)), file: None })
     }
 
     /// Adds the file that contains the token. The file is read again when a client presents another token, because the
@@ -64,27 +53,21 @@ impl Token {
     /// reveals nothing.
     pub(crate) fn is(&self, presented: &[u8]) -> bool {
         let presented = Sha256::digest(presented);
-        let is_presented = |hash: [u8; 32]| hash.ct_eq(&presented).into();
-        is_presented(self.state().hash) || self.read_again().is_some_and(is_presented)
+        let is_presented = |hash: &Hash| hash.ct_eq(&presented).into();
+        let read = |_: &Hash| hash(text::without_line_end(&text::read_again(self.file.as_ref()?)?)).ok();
+        let current = self.hash.current();
+        is_presented(&current) || self.hash.reload(&current, read).is_some_and(|hash| is_presented(&hash))
     }
+}
 
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+fn hash(token: &str) -> Result<Hash, BadToken> {
+    if let Some(place) = token.bytes().position(|byte| !byte.is_ascii_graphic()) {
+        return Err(BadToken::Unsendable(place + 1));
     }
-
-    /// Returns the hash of the file's current content. Only requests with another token wait for the file.
-    fn read_again(&self) -> Option<[u8; 32]> {
-        let file = self.file.as_ref()?;
-        let last_read = std::mem::replace(&mut self.state().read_at, Instant::now());
-        if last_read.elapsed() < READ_EVERY {
-            self.state().read_at = last_read;
-            return None;
-        }
-        let text = text::read_again(file)?;
-        let hash = Self::new(&text::without_line_end(&text).into()).ok()?.state().hash;
-        self.state().hash = hash;
-        Some(hash)
+    if token.len() < Token::BYTES_MIN {
+        return Err(BadToken::TooShort);
     }
+    Ok(Sha256::digest(token).into())
 }
 
 #[cfg(test)]

@@ -1,12 +1,12 @@
 //! Access control: authentication of users, and detection of requests that another site's page has sent.
 
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, Mutex, PoisonError};
 
 use axum::http::{HeaderMap, Method, Version};
 use data_encoding::BASE64;
 use http::HeaderName;
 use http::header::{AUTHORIZATION, HOST, ORIGIN};
+use text::Reloadable;
 
 use crate::users::{TooManyAttempts, Users};
 use crate::users_file::Role;
@@ -15,7 +15,7 @@ use crate::users_file::Role;
 /// from this machine are accepted, and they may do everything.
 pub struct Access {
     /// The file is read again when a login fails, because the password may be new.
-    users: Mutex<Arc<Users>>,
+    users: Reloadable<Users>,
     proxy: Option<TrustedProxy>,
 }
 
@@ -60,17 +60,13 @@ impl Access {
     /// Accepts these users, and all users that the proxy has authenticated.
     #[must_use]
     pub fn new(users: Users, proxy: Option<TrustedProxy>) -> Self {
-        Self { users: Mutex::new(Arc::new(users)), proxy }
-    }
-
-    fn users(&self) -> Arc<Users> {
-        Arc::clone(&self.users.lock().unwrap_or_else(PoisonError::into_inner))
+        Self { users: Reloadable::new(users), proxy }
     }
 
     /// Returns true if users can be told apart. Otherwise the console must be reachable only from this machine.
     #[must_use]
     pub fn identifies_users(&self) -> bool {
-        !self.users().is_empty() || self.proxy.is_some()
+        !self.users.current().is_empty() || self.proxy.is_some()
     }
 
     pub(crate) async fn authenticate(
@@ -89,7 +85,7 @@ impl Access {
             };
         }
         if let Some(name) = self.name_from_proxy(headers, peer) {
-            let role = self.users().role_of(&name);
+            let role = self.users.current().role_of(&name);
             return Ok(Visitor { name, role, address });
         }
         let Some((name, password)) = headers.get(AUTHORIZATION).and_then(|value| basic_credentials(value.as_bytes()))
@@ -121,13 +117,11 @@ impl Access {
 
     /// Returns the user's role if the password is right. If it is wrong and the file has changed, the new file decides.
     async fn log_in(&self, name: &str, password: &str, peer: Option<IpAddr>) -> Result<Option<Role>, TooManyAttempts> {
-        let users = self.users();
+        let users = self.users.current();
         let role = users.log_in(name, password, peer).await;
         if role == Ok(None)
-            && let Some(reloaded) = users.reload_if_changed()
+            && let Some(reloaded) = self.users.reload(&users, Users::reload_if_changed)
         {
-            let reloaded = Arc::new(reloaded);
-            *self.users.lock().unwrap_or_else(PoisonError::into_inner) = Arc::clone(&reloaded);
             return reloaded.log_in(name, password, peer).await;
         }
         role

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use deadpool::managed::{RecycleError, RecycleResult};
 use secrecy::{ExposeSecret, SecretString};
+use text::{Reloadable, Verdict};
 
 use crate::DatabaseError;
 use crate::attempt_failure::AttemptFailure;
@@ -39,12 +40,12 @@ pub(crate) struct Connector {
     /// Query that returns `on` if the server rejects writes, otherwise `off`, and the version of the policies.
     state: String,
     /// Attempts in the order in which they are made. They are replaced when the URL's file contains another login.
-    attempts: Arc<Mutex<Attempts>>,
+    attempts: Arc<Reloadable<Attempts>>,
     url: DatabaseUrl,
     address: String,
 }
 
-type Attempts = Arc<[Attempt]>;
+type Attempts = Vec<Attempt>;
 
 /// Index of the last successful attempt, per list of hosts and target. New connections begin with it, so that they do
 /// not wait for a server that has been down for an hour.
@@ -93,28 +94,21 @@ impl Connector {
             target,
             greeting: greeting(&session::settings(&url.settings, purpose, statement_timeout), &state),
             state,
-            attempts: Arc::new(Mutex::new(attempts(url))),
+            attempts: Arc::new(Reloadable::new(attempts(url))),
             url: url.clone(),
             address: url.address(),
         })
     }
 
     /// Returns the attempts in their order.
-    pub(crate) fn attempts(&self) -> Attempts {
-        Arc::clone(&self.attempts.lock().unwrap_or_else(PoisonError::into_inner))
+    pub(crate) fn attempts(&self) -> Arc<Attempts> {
+        self.attempts.current()
     }
 
     /// Opens a connection. If all attempts fail and the URL's file contains another login now, that is tried as well.
     pub(crate) async fn connect<D: Driver>(&self, driver: &D) -> Result<D::Connection, DatabaseError> {
-        let attempts = self.attempts();
-        let connected = self.try_all(driver, &attempts).await;
-        let others = if connected.is_err() { self.read_again(&attempts) } else { None };
-        let Some(others) = others else { return connected };
-        let connected = self.try_all(driver, &others).await;
-        if connected.is_ok() {
-            *self.attempts.lock().unwrap_or_else(PoisonError::into_inner) = others;
-        }
-        connected
+        let connect = |attempts| self.try_all(driver, attempts);
+        self.attempts.call(connect, Verdict::of_result, |tried| self.read_again(tried)).await
     }
 
     /// Returns the attempts for the current content of the URL's file, or `None` if nothing has changed.
@@ -152,7 +146,7 @@ impl Connector {
     }
 
     /// Returns the first successful connection, beginning with the server that accepted the last one.
-    async fn try_all<D: Driver>(&self, driver: &D, attempts: &[Attempt]) -> Result<D::Connection, DatabaseError> {
+    async fn try_all<D: Driver>(&self, driver: &D, attempts: Arc<Attempts>) -> Result<D::Connection, DatabaseError> {
         let mut reasons: Vec<String> = Vec::new();
         let (mut refused, mut is_lasting) = (false, true);
         let server = (self.address.clone(), self.target);

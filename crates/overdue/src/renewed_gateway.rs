@@ -5,38 +5,31 @@
 //! the variable with the key's ID, or before the gateway accepts the key.
 
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant};
+use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use http::HeaderMap;
 use order::{CloseOutcome, Trade};
 use payment::{Acknowledgement, GatewayFault, Language, Notification, PaymentGateway, Refund, RefundRequest};
+use text::{ReloadOptions, Reloadable, Verdict};
 
 type Gateway = Arc<dyn PaymentGateway>;
 
 pub(crate) struct RenewedGateway {
     files: Vec<PathBuf>,
-    state: Mutex<State>,
+    keys: Reloadable<Keys>,
     build: Box<dyn Fn() -> Option<Gateway> + Send + Sync>,
 }
 
-struct State {
+/// Gateway, with the contents of the files from which it was built.
+struct Keys {
     gateway: Gateway,
-    /// Contents of the files from which `gateway` was built.
     contents: Vec<Vec<u8>>,
-    /// Time of the last attempt with changed files.
-    tried_at: Option<Instant>,
 }
 
 /// Minimum time between two attempts with changed files, however many calls fail.
 const TRY_EVERY: Duration = Duration::from_secs(1);
-
-/// Gateway that was built from changed files.
-struct Candidate {
-    gateway: Gateway,
-    contents: Vec<Vec<u8>>,
-}
 
 impl RenewedGateway {
     /// Creates the wrapper. `build` builds the gateway from the current files, or returns `None` if they are invalid.
@@ -45,44 +38,27 @@ impl RenewedGateway {
         files: Vec<PathBuf>,
         build: impl Fn() -> Option<Gateway> + Send + Sync + 'static,
     ) -> Self {
-        let state = Mutex::new(State { gateway, contents: contents(&files), tried_at: None });
-        Self { files, state, build: Box::new(build) }
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        let options = ReloadOptions {
+            read_interval: TRY_EVERY,
+            first_read_at: None,
+            returns_first_refusal: true,
+            on_change: Some(|| tracing::info!("the changed keys of a payment gateway are in use")),
+        };
+        let keys = Reloadable::with_options(Keys { gateway, contents: contents(&files) }, options);
+        Self { files, keys, build: Box::new(build) }
     }
 
     fn current(&self) -> Gateway {
-        Arc::clone(&self.state().gateway)
+        Arc::clone(&self.keys.current().gateway)
     }
 
-    /// Returns a gateway with other keys than `used`. `None` means that the files have not changed, are invalid, or
-    /// were tried less than `TRY_EVERY` ago.
-    fn other_than(&self, used: &Gateway) -> Option<Candidate> {
-        {
-            let mut state = self.state();
-            if !Arc::ptr_eq(&state.gateway, used) {
-                return Some(Candidate { gateway: Arc::clone(&state.gateway), contents: state.contents.clone() });
-            }
-            if state.tried_at.is_some_and(|at| at.elapsed() < TRY_EVERY) {
-                return None;
-            }
-            state.tried_at = Some(Instant::now());
-        }
-        let contents = contents(&self.files);
-        if contents == self.state().contents {
-            return None;
-        }
-        Some(Candidate { gateway: (self.build)()?, contents })
-    }
-
-    fn keep(&self, Candidate { gateway, contents }: Candidate) {
-        let mut state = self.state();
-        if !Arc::ptr_eq(&state.gateway, &gateway) {
-            tracing::info!("the changed keys of a payment gateway are in use");
-            (state.gateway, state.contents) = (gateway, contents);
-        }
+    /// Makes a call, and repeats it with the changed keys if there are any and they may help.
+    async fn call<T, F: Future<Output = Result<T, GatewayFault>>>(&self, call: impl Fn(Gateway) -> F) -> F::Output {
+        let read = |refused: &Keys| {
+            let contents = Some(contents(&self.files)).filter(|contents| *contents != refused.contents)?;
+            Some(Keys { gateway: (self.build)()?, contents })
+        };
+        self.keys.call(|keys| call(Arc::clone(&keys.gateway)), verdict, read).await
     }
 }
 
@@ -91,30 +67,14 @@ fn contents(files: &[PathBuf]) -> Vec<Vec<u8>> {
     files.iter().map(read).collect()
 }
 
-/// Returns true if the call may succeed with other keys.
-fn is_about_keys(fault: &GatewayFault) -> bool {
-    matches!(fault, GatewayFault::Unauthenticated(_) | GatewayFault::Misconfigured(_) | GatewayFault::Protocol(_))
-}
-
-/// Makes a call, and repeats it with the changed keys if there are any and they may help.
-macro_rules! call {
-    ($self:ident, $gateway:ident => $call:expr) => {{
-        let $gateway = $self.current();
-        match $call.await {
-            Err(fault) if is_about_keys(&fault) => {
-                let Some(other) = $self.other_than(&$gateway) else { return Err(fault) };
-                let $gateway = Arc::clone(&other.gateway);
-                match $call.await {
-                    Err(second) if is_about_keys(&second) || matches!(second, GatewayFault::Transient(_)) => Err(fault),
-                    outcome => {
-                        $self.keep(other);
-                        outcome
-                    }
-                }
-            }
-            outcome => outcome,
+fn verdict<T>(outcome: &Result<T, GatewayFault>) -> Verdict {
+    match outcome {
+        Err(GatewayFault::Unauthenticated(_) | GatewayFault::Misconfigured(_) | GatewayFault::Protocol(_)) => {
+            Verdict::Refused
         }
-    }};
+        Err(GatewayFault::Transient(_)) => Verdict::Untested,
+        _ => Verdict::Accepted,
+    }
 }
 
 #[async_trait]
@@ -160,19 +120,19 @@ impl PaymentGateway for RenewedGateway {
     }
 
     async fn query(&self, trade_no: &str) -> Result<Trade, GatewayFault> {
-        call!(self, gateway => gateway.query(trade_no))
+        self.call(|gateway| async move { gateway.query(trade_no).await }).await
     }
 
     async fn close(&self, trade_no: &str) -> Result<CloseOutcome, GatewayFault> {
-        call!(self, gateway => gateway.close(trade_no))
+        self.call(|gateway| async move { gateway.close(trade_no).await }).await
     }
 
     async fn refund(&self, request: &RefundRequest) -> Result<Refund, GatewayFault> {
-        call!(self, gateway => gateway.refund(request))
+        self.call(|gateway| async move { gateway.refund(request).await }).await
     }
 
     async fn query_refund(&self, request: &RefundRequest) -> Result<Refund, GatewayFault> {
-        call!(self, gateway => gateway.query_refund(request))
+        self.call(|gateway| async move { gateway.query_refund(request).await }).await
     }
 
     fn acknowledgement(&self) -> Acknowledgement {
@@ -180,12 +140,14 @@ impl PaymentGateway for RenewedGateway {
     }
 
     async fn parse_notification(&self, headers: &HeaderMap, body: &[u8]) -> Result<Notification, GatewayFault> {
-        call!(self, gateway => gateway.parse_notification(headers, body))
+        self.call(|gateway| async move { gateway.parse_notification(headers, body).await }).await
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Mutex;
+
     use order::TradeState;
 
     use super::*;

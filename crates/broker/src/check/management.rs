@@ -1,11 +1,12 @@
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use proxy::HttpClient;
 use secrecy::{ExposeSecret, SecretString};
 use serde::de::DeserializeOwned;
+use text::{Reloadable, Verdict};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc2822;
 use trace::causes;
@@ -19,7 +20,7 @@ use super::management_state::{BindingState, ConsumerState, ExchangeState, Featur
 pub struct Management {
     client: HttpClient,
     base: Url,
-    login: Mutex<Arc<Login>>,
+    login: Box<Reloadable<Login>>,
     /// File that contains the URL, if it comes from one.
     file: Option<PathBuf>,
 }
@@ -64,7 +65,7 @@ impl Management {
         authorities::check_url(&base).map_err(|error| ManagementError::BadUrl(error.to_string()))?;
         let client = HttpClient::new(|| reqwest::Client::builder().timeout(REPLY_TIMEOUT))
             .map_err(|error| ManagementError::BadUrl(causes(&error)))?;
-        Ok(Self { client, base, login: Mutex::new(Arc::new(login)), file: None })
+        Ok(Self { client, base, login: Box::new(Reloadable::new(login)), file: None })
     }
 
     /// Names the file that contains the URL. The file is read again when the login is refused, because the password may
@@ -74,17 +75,13 @@ impl Management {
         Self { file, ..self }
     }
 
-    fn login(&self) -> Arc<Login> {
-        Arc::clone(&self.login.lock().unwrap_or_else(PoisonError::into_inner))
-    }
-
     /// Reads the file again. Returns `None` if the login is the same.
-    fn changed_login(&self, refused: &Login) -> Option<Arc<Login>> {
+    fn changed_login(&self, refused: &Login) -> Option<Login> {
         let text = text::read_again(self.file.as_ref()?)?;
         let (_, login) = parse(text::bare(&text)).ok()?;
         let is_same =
             (&login.user, login.password.expose_secret()) == (&refused.user, refused.password.expose_secret());
-        (!is_same).then(|| Arc::new(login))
+        (!is_same).then_some(login)
     }
 
     /// Returns the queues of a virtual host.
@@ -148,18 +145,15 @@ impl Management {
     }
 
     async fn request(&self, path: &[&str]) -> Result<reqwest::Response, ManagementError> {
-        let login = self.login();
-        let response = self.request_as(&login, path).await?;
-        let changed = if response.status() == 401 { self.changed_login(&login) } else { None };
-        let Some(changed) = changed else { return Ok(response) };
-        let response = self.request_as(&changed, path).await?;
-        if response.status() != 401 {
-            *self.login.lock().unwrap_or_else(PoisonError::into_inner) = changed;
-        }
-        Ok(response)
+        let verdict = |result: &Result<reqwest::Response, _>| match result {
+            Ok(response) if response.status() == 401 => Verdict::Refused,
+            Ok(_) => Verdict::Accepted,
+            Err(_) => Verdict::Untested,
+        };
+        self.login.call(|login| self.request_as(login, path), verdict, |refused| self.changed_login(refused)).await
     }
 
-    async fn request_as(&self, login: &Login, path: &[&str]) -> Result<reqwest::Response, ManagementError> {
+    async fn request_as(&self, login: Arc<Login>, path: &[&str]) -> Result<reqwest::Response, ManagementError> {
         let segments: Vec<String> = path.iter().map(|s| utf8_percent_encode(s, NON_ALPHANUMERIC).to_string()).collect();
         let url = format!("{}/api/{}", self.base.as_str().trim_end_matches('/'), segments.join("/"));
         let request = self.client.to(&self.base).get(url).basic_auth(&login.user, Some(login.password.expose_secret()));

@@ -1,12 +1,13 @@
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use futures_util::FutureExt;
 use lapin::uri::AMQPUri;
 use lapin::{Channel, Connection, ConnectionProperties};
 use secrecy::SecretString;
+use text::{Reloadable, Verdict};
 use tokio::time::timeout;
 
 use super::access::Access;
@@ -35,7 +36,7 @@ pub struct BrokerSettings {
 #[derive(Clone)]
 pub struct Broker {
     /// Replaced when the URL's file, or a certificate, has changed.
-    access: Arc<Mutex<Arc<Access>>>,
+    access: Arc<Reloadable<Access>>,
     settings: Arc<BrokerSettings>,
     /// File that contains the URL, if it comes from one.
     url_file: Option<PathBuf>,
@@ -72,7 +73,7 @@ impl Broker {
             connect_timeout: access.connect_timeout.unwrap_or(CONNECT_TIMEOUT),
             vhost: access.uri.vhost.clone(),
             address: access.nodes.iter().map(address).collect::<Vec<_>>().join(", "),
-            access: Arc::new(Mutex::new(Arc::new(access))),
+            access: Arc::new(Reloadable::new(access)),
             settings: Arc::new(settings.clone()),
             url_file: None,
             shared: SharedConnections::default(),
@@ -108,25 +109,18 @@ impl Broker {
     pub fn is_local(&self) -> bool {
         let is_local =
             |host: &str| host == "localhost" || host.parse::<std::net::IpAddr>().is_ok_and(|ip| ip.is_loopback());
-        self.access().nodes.iter().all(|(host, _)| is_local(host))
-    }
-
-    fn access(&self) -> Arc<Access> {
-        Arc::clone(&self.access.lock().unwrap_or_else(PoisonError::into_inner))
+        self.access.current().nodes.iter().all(|(host, _)| is_local(host))
     }
 
     /// Reads the files again. Returns `None` if nothing has changed since `tried` was read.
-    fn changed_access(&self, tried: &Access) -> Option<Arc<Access>> {
+    fn changed_access(&self, tried: &Access) -> Option<Access> {
         let url = match &self.url_file {
             Some(file) => text::bare(&text::read_again(file)?).into(),
             None => self.settings.url.clone(),
         };
         let access = Access::new(&url, self.settings.ca_file.as_ref()).ok()?;
         // The messages in another virtual host belong to another deployment.
-        if access.sources == tried.sources || access.uri.vhost != self.vhost {
-            return None;
-        }
-        Some(Arc::new(access))
+        (access.sources != tried.sources && access.uri.vhost == self.vhost).then_some(access)
     }
 
     /// Opens a connection that declares or queries. Its owner closes it.
@@ -177,22 +171,15 @@ impl Broker {
     /// Connects to one of the nodes. If none accepts the connection, the URL and the certificates are read again, and
     /// if they have changed, it tries once more.
     async fn connect_as(&self, purpose: &str, frame_bytes_max: Option<u32>) -> Result<Connection, BrokerError> {
-        let access = self.access();
-        let connected = self.connect_to_any(&access, purpose, frame_bytes_max).await;
-        let changed = if connected.is_err() { self.changed_access(&access) } else { None };
-        let Some(changed) = changed else { return connected };
-        let connected = self.connect_to_any(&changed, purpose, frame_bytes_max).await;
-        if connected.is_ok() {
-            *self.access.lock().unwrap_or_else(PoisonError::into_inner) = changed;
-        }
-        connected
+        let connect = |access| self.connect_to_any(access, purpose, frame_bytes_max);
+        self.access.call(connect, Verdict::of_result, |tried| self.changed_access(tried)).await
     }
 
     /// Tries each node in turn. If all fail, it returns the error of the last one. The refusal of a node takes precedence
     /// over nodes that do not respond, because all nodes have the same users.
     async fn connect_to_any(
         &self,
-        access: &Access,
+        access: Arc<Access>,
         purpose: &str,
         frame_bytes_max: Option<u32>,
     ) -> Result<Connection, BrokerError> {

@@ -5,14 +5,15 @@ mod session;
 mod url;
 
 use std::ops::AsyncFnOnce;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use deadpool::Runtime;
 use deadpool::managed::{self, Manager, Metrics, Object, PoolError, RecycleResult};
 use sqlx::mysql::MySqlConnection;
 use sqlx::{ConnectOptions as _, Connection as _};
+use text::{Reloadable, Verdict};
 
 pub(crate) use self::error::Blame;
 pub use self::error::{ShopError, ShopFault};
@@ -33,7 +34,7 @@ pub(crate) struct Connections {
 
 /// Manager that opens connections, and checks them before they are used again.
 struct Connector {
-    url: Mutex<ShopUrl>,
+    url: Reloadable<ShopUrl>,
     read_again: Option<ReadUrl>,
     session: Session,
     /// True if the last server was a MariaDB.
@@ -59,7 +60,7 @@ const IDLE_MAX: Duration = Duration::from_secs(15);
 impl Connections {
     pub(crate) fn new(url: ShopUrl, read_again: Option<ReadUrl>, time_zone: Option<&str>, lock_wait_s: u32) -> Self {
         let session = Session { time_zone: time_zone.map(str::to_owned), lock_wait_s };
-        let connector = Connector { url: Mutex::new(url), read_again, session, is_mariadb: AtomicBool::default() };
+        let connector = Connector { url: Reloadable::new(url), read_again, session, is_mariadb: AtomicBool::default() };
         let pool = managed::Pool::builder(connector)
             .max_size(CONNECTIONS_MAX)
             .runtime(Runtime::Tokio1)
@@ -131,7 +132,7 @@ impl Drop for Borrowed {
 }
 
 impl Connector {
-    async fn open(&self, url: &ShopUrl) -> Result<MySqlConnection, ShopError> {
+    async fn open(&self, url: Arc<ShopUrl>) -> Result<MySqlConnection, ShopError> {
         let connecting = async {
             let options = url.options.clone().timezone(None).pipes_as_concat(false).no_engine_substitution(false);
             // A statement that waits for a customer's row is reported with the orders that need the row.
@@ -158,15 +159,12 @@ impl Manager for Connector {
     type Error = ShopError;
 
     async fn create(&self) -> Result<MySqlConnection, ShopError> {
-        let url = self.url.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        let error = match self.open(&url).await {
-            Err(error) if error.is_refused_login() => error,
-            connected => return connected,
+        let verdict = |connected: &Result<_, ShopError>| match connected {
+            Ok(_) => Verdict::Accepted,
+            Err(error) if error.is_refused_login() => Verdict::Refused,
+            Err(_) => Verdict::Untested,
         };
-        let Some(url) = self.read_again.as_ref().and_then(|read| read()) else { return Err(error) };
-        let connection = self.open(&url).await?;
-        *self.url.lock().unwrap_or_else(PoisonError::into_inner) = url;
-        Ok(connection)
+        self.url.call(|url| self.open(url), verdict, |_| self.read_again.as_ref()?()).await
     }
 
     async fn recycle(&self, connection: &mut MySqlConnection, _: &Metrics) -> RecycleResult<ShopError> {

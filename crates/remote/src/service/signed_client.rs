@@ -1,4 +1,4 @@
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use http::Method;
@@ -6,6 +6,7 @@ use secrecy::{ExposeSecret, SecretString};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use signed::{Environment, NoAnswer, ReplayGuard, Secrets, json_request};
+use text::{ReloadOptions, Reloadable, Verdict};
 use time::OffsetDateTime;
 use url::Url;
 
@@ -16,7 +17,7 @@ use crate::service::pause::{Pause, retry_after};
 /// Client that signs its calls to the shop's service and verifies the responses.
 pub(crate) struct SignedClient {
     base_url: Url,
-    login: Mutex<Arc<Login>>,
+    login: Reloadable<Login>,
     /// Function that reads the secrets again. `None` means that they are not in files.
     reread: Option<Reread>,
     key_id: String,
@@ -42,15 +43,11 @@ impl SignedClient {
         call_timeout: Duration,
         environment: Environment,
     ) -> Option<Self> {
-        Some(Self {
-            base_url,
-            login: Mutex::new(Arc::new(Login::new(key_id, secrets)?)),
-            reread: None,
-            key_id: key_id.to_owned(),
-            call_timeout,
-            environment,
-            replays: ReplayGuard::default(),
-        })
+        // The service may not have the new secrets yet, or only one of the files may have been changed.
+        let options = ReloadOptions { returns_first_refusal: true, ..ReloadOptions::default() };
+        let login = Reloadable::with_options(Login::new(key_id, secrets)?, options);
+        let (key_id, replays) = (key_id.to_owned(), ReplayGuard::default());
+        Some(Self { base_url, login, reread: None, key_id, call_timeout, environment, replays })
     }
 
     pub(crate) fn rereading(
@@ -78,18 +75,12 @@ impl SignedClient {
         body: &Value,
         pause: &Pause,
     ) -> Result<A, CallFault> {
-        let login = self.login();
-        let outcome = self.exchange_as(&login, path, body, pause).await;
-        let other = if matches!(outcome, Err(CallFault::Misconfigured(_))) { self.other_than(&login) } else { None };
-        let Some(other) = other else { return outcome };
-        match self.exchange_as(&other, path, body, pause).await {
-            // The service may not have the new secrets yet, or only one of the files may have been changed.
-            Err(CallFault::Misconfigured(_)) => outcome,
-            outcome => {
-                *self.login.lock().unwrap_or_else(PoisonError::into_inner) = other;
-                outcome
-            }
-        }
+        let verdict = |outcome: &Result<A, CallFault>| match outcome {
+            Err(CallFault::Misconfigured(_)) => Verdict::Refused,
+            _ => Verdict::Accepted,
+        };
+        let exchange = |login| self.exchange_as(login, path, body, pause);
+        self.login.call(exchange, verdict, |refused| self.changed_login(refused)).await
     }
 
     /// Makes a signed call. Only status 207, with a signature that covers the request's nonce, is a valid response.
@@ -97,7 +88,7 @@ impl SignedClient {
     /// the service requests.
     async fn exchange_as<A: DeserializeOwned>(
         &self,
-        login: &Login,
+        login: Arc<Login>,
         path: &str,
         body: &Value,
         pause: &Pause,
@@ -148,18 +139,9 @@ impl SignedClient {
         })
     }
 
-    fn login(&self) -> Arc<Login> {
-        Arc::clone(&self.login.lock().unwrap_or_else(PoisonError::into_inner))
-    }
-
-    /// Returns the current secrets if they differ from the ones used.
-    fn other_than(&self, used: &Arc<Login>) -> Option<Arc<Login>> {
-        let current = self.login();
-        if !Arc::ptr_eq(&current, used) {
-            return Some(current);
-        }
-        let login = Login::new(&self.key_id, self.reread.as_ref()?()?)?;
-        (login.exposed() != current.exposed()).then(|| Arc::new(login))
+    /// Reads the secrets again. Returns `None` if they are the same, or invalid.
+    fn changed_login(&self, refused: &Login) -> Option<Login> {
+        Login::new(&self.key_id, self.reread.as_ref()?()?).filter(|login| login.exposed() != refused.exposed())
     }
 }
 
