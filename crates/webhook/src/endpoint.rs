@@ -158,22 +158,10 @@ fn is_pattern(text: &str) -> bool {
 
 /// Returns true if an event can match the pattern.
 fn is_of_an_event(pattern: &str) -> bool {
-    let pattern: Vec<&str> = pattern.split('.').collect();
-    // The kind of a timer may be any word.
-    let types = EventKind::ALL.iter().map(|kind| kind.as_str()).chain(["timer.*"]);
-    types.map(|text| text.split('.').collect::<Vec<&str>>()).any(|words| may_match(&pattern, &words))
-}
-
-/// Matches like a topic exchange (<https://www.rabbitmq.com/tutorials/amqp-concepts#exchange-topic>).
-fn may_match(pattern: &[&str], words: &[&str]) -> bool {
-    match (pattern.split_first(), words.split_first()) {
-        (None, None) => true,
-        (Some((&"#", rest)), _) => may_match(rest, words) || !words.is_empty() && may_match(pattern, &words[1..]),
-        (Some((wanted, pattern)), Some((word, words))) => {
-            (*wanted == "*" || *word == "*" || wanted == word) && may_match(pattern, words)
-        }
-        _ => false,
-    }
+    // The kind of a timer may be any word, so it may be one of the pattern's own.
+    let timers = pattern.split('.').map(|kind| format!("timer.{kind}"));
+    let mut types = EventKind::ALL.iter().map(|kind| kind.as_str().to_owned()).chain(timers);
+    types.any(|event_type| broker::topic_matches(pattern, &event_type))
 }
 
 #[cfg(test)]

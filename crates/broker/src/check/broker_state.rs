@@ -5,7 +5,6 @@ use super::management_state::{BindingState, ConsumerState, ExchangeState, Featur
 use super::owner::OWNER_QUEUE;
 use super::version::{numbers_of, version_finding, version_notes};
 use crate::queues::subscription::CONSUMER_TAG;
-use crate::topology::definitions::arguments_json;
 use crate::topology::routing::{endpoint_of_queue, is_due_queue};
 use crate::topology::{Binding, EVENTS_EXCHANGE, Queue};
 use crate::{Management, ManagementError, QueueState, Topology};
@@ -71,7 +70,9 @@ impl BrokerState {
         for flag in ["quorum_queue", "stream_queue"] {
             findings.extend(self.flag_finding(flag));
         }
-        for binding in topology.bindings.iter().filter(|binding| !self.has_binding(binding)) {
+        for binding in
+            topology.bindings.iter().filter(|binding| !self.bindings.iter().any(|live| is_same(binding, live)))
+        {
             let object = binding_label(binding.source, &binding.queue, &binding.routing_key);
             findings.push(Finding::new(object, "is missing", DECLARE));
         }
@@ -108,10 +109,7 @@ impl BrokerState {
         if self.nodes < 2 || numbers_of(&self.version) < Some((4, 3, 0)) {
             return None;
         }
-        let mut consumed = self
-            .queues
-            .iter()
-            .filter(|live| is_due_queue(&live.name) && topology.queues.iter().any(|queue| queue.name == live.name));
+        let mut consumed = self.queues.iter().filter(|live| is_due_queue(&live.name) && topology.has_queue(&live.name));
         consumed.find(is_late)?;
         let problem = "redelivers the messages that workers held through a crashed node only after 60 s, unless its nodes have a shorter consumer_disconnected_timeout";
         let advice = format!(
@@ -127,7 +125,7 @@ impl BrokerState {
             queue.name.starts_with("overdue.v")
                 && endpoint_of_queue(&queue.name).is_none()
                 && queue.name != OWNER_QUEUE
-                && !topology.queues.iter().any(|ours| ours.name == queue.name)
+                && !topology.has_queue(&queue.name)
         })
     }
 
@@ -141,27 +139,18 @@ impl BrokerState {
     /// always enabled from 4.0 on and then may be missing from the list.
     fn flag_finding(&self, name: &str) -> Option<Finding> {
         let flag = self.feature_flags.as_ref()?.iter().find(|flag| flag.name == name)?;
-        (flag.state == "disabled").then(|| {
-            Finding::new(
-                format!("feature flag {name}"),
-                "is disabled; without it, lanes dead-letter at most once and may lose messages",
-                format!("run `rabbitmqctl enable_feature_flag {name}`"),
-            )
-        })
-    }
-
-    fn has_binding(&self, wanted: &Binding) -> bool {
-        self.bindings.iter().any(|binding| is_same(wanted, binding))
+        let problem = "is disabled; without it, lanes dead-letter at most once and may lose messages";
+        let advice = format!("run `rabbitmqctl enable_feature_flag {name}`");
+        (flag.state == "disabled").then(|| Finding::new(format!("feature flag {name}"), problem, advice))
     }
 
     /// Returns the settings of a queue that differ from the topology.
     fn queue_findings(&self, queue: &Queue) -> Vec<Finding> {
         let Some(live) = self.queues.iter().find(|live| live.name == queue.name) else { return Vec::new() };
-        let wanted = arguments_json(&queue.arguments);
         let object = format!("queue {}", queue.name);
         let mut findings = Vec::new();
         for (name, harm) in CHECKED_ARGUMENTS {
-            let (is, wanted) = (live.effective(name), &wanted[format!("x-{name}")]);
+            let (is, wanted) = (live.effective(name), &queue.arguments[format!("x-{name}")]);
             if is != wanted {
                 let by_policy = !live.effective_policy_definition[name].is_null();
                 let problem = format!("the effective {name} is {is}, not {wanted}: {harm}");
@@ -204,10 +193,7 @@ fn exchange_finding(exchange: &ExchangeState) -> Option<Finding> {
 /// Returns a finding if a foreign consumer takes messages from one of Overdue's queues.
 fn consumer_finding(topology: &Topology, consumer: &ConsumerState) -> Option<Finding> {
     let queue = &consumer.queue.name;
-    if !topology.queues.iter().any(|ours| ours.name == *queue) {
-        return None;
-    }
-    if consumer.consumer_tag.starts_with(CONSUMER_TAG) {
+    if !topology.has_queue(queue) || consumer.consumer_tag.starts_with(CONSUMER_TAG) {
         return None;
     }
     let [user, connection] =
@@ -216,11 +202,8 @@ fn consumer_finding(topology: &Topology, consumer: &ConsumerState) -> Option<Fin
         "has a foreign consumer (user {user}, connection {connection}, tag {}), which takes messages away",
         consumer.consumer_tag
     );
-    Some(Finding::new(
-        format!("queue {queue}"),
-        problem,
-        "stop that consumer, and remove its user's right to read overdue.*",
-    ))
+    let advice = "stop that consumer, and remove its user's right to read overdue.*";
+    Some(Finding::new(format!("queue {queue}"), problem, advice))
 }
 
 /// Returns the problem of a binding that is not part of the topology, if it leads to or from one of Overdue's objects.
@@ -230,7 +213,7 @@ fn foreign_binding_problem(topology: &Topology, binding: &BindingState) -> Optio
     let is_own_exchange = |name: &str| topology.exchanges.iter().any(|exchange| exchange.name == name);
     let has_own_source = is_own_exchange(&binding.source) && binding.source != EVENTS_EXCHANGE;
     let has_own_destination = match binding.destination_type.as_str() {
-        "queue" => topology.queues.iter().any(|queue| queue.name == binding.destination),
+        "queue" => topology.has_queue(&binding.destination),
         _ => is_own_exchange(&binding.destination),
     };
     let is_of_other_lanes = binding.destination_type == "queue" && binding.destination.starts_with("overdue.v");
@@ -275,7 +258,7 @@ mod tests {
         let queue = topology.queues.iter().find(|queue| queue.name == "overdue.v1.due.payment").unwrap();
         let findings = |timeout_ms: i64| {
             let state = json!({
-                "name": queue.name, "arguments": arguments_json(&queue.arguments), "policy": "hasty",
+                "name": queue.name, "arguments": queue.arguments, "policy": "hasty",
                 "effective_policy_definition": { "consumer-timeout": timeout_ms },
             });
             let queues = vec![serde_json::from_value(state).unwrap()];

@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use super::declare::find_queue;
 use super::finding::Finding;
+use super::inspection::{Inspection, find_queue, inspect};
 use super::management_state::BindingState;
-use crate::connection::close;
 use crate::topology::EVENTS_EXCHANGE;
+use crate::topology::routing::topic_matches;
 use crate::{Broker, BrokerError, Management, ManagementError, QueueState};
 
 /// Number of events that wait in the outbox because a queue did not accept them, by type.
@@ -16,10 +16,10 @@ pub type RefusedEvents = BTreeMap<String, i64>;
 /// Time after which RabbitMQ gives up on the leader of a queue when it is asked for the number of messages.
 const LEADER_TIMEOUT: Duration = Duration::from_millis(250);
 
-/// Number of questions to a queue. It counts as silent if no answer comes sooner than [`LEADER_TIMEOUT`].
-const QUESTIONS: usize = 3;
+/// Number of queries to a queue. It counts as silent if no answer comes sooner than [`LEADER_TIMEOUT`].
+const QUERIES: usize = 3;
 
-const MORE: &str = "The events are then delivered automatically within five minutes";
+const AFTERWARDS: &str = "The events are then delivered automatically within five minutes";
 
 /// Returns the queues that do not accept events, and the types of events for which no such queue was found.
 ///
@@ -41,7 +41,7 @@ pub async fn diagnose_events(
     let bound = bound_queues(&queues, &bindings);
     let mut silent = BTreeSet::new();
     for queue in bound.iter().filter(|queue| queue.fault().is_none() && queue.refused(refused).next().is_some()) {
-        if is_silent(broker, &queue.state.name).await? {
+        if inspect(broker, "doctor", async |inspection| is_silent(&inspection, &queue.state.name).await).await? {
             silent.insert(queue.state.name.as_str());
         }
     }
@@ -85,20 +85,16 @@ async fn load(management: &Management, vhost: &str) -> Result<(Vec<QueueState>, 
 }
 
 /// Returns true if the leader of the queue does not answer. The management API shows its last figures for ever.
-async fn is_silent(broker: &Broker, queue: &str) -> Result<bool, BrokerError> {
-    let connection = broker.connect("doctor").await?;
-    let channel = broker.channel(&connection).await?;
-    let mut is_silent = true;
-    for _ in 0..QUESTIONS {
-        let asked_at = Instant::now();
+async fn is_silent(inspection: &Inspection<'_>, queue: &str) -> Result<bool, BrokerError> {
+    let channel = inspection.channel().await?;
+    for _ in 0..QUERIES {
+        let started = Instant::now();
         // A user without a right to the queue learns nothing about it.
-        is_silent &= find_queue(queue, &channel).await.is_ok() && asked_at.elapsed() >= LEADER_TIMEOUT;
-        if !is_silent {
-            break;
+        if find_queue(queue, &channel).await.is_err() || started.elapsed() < LEADER_TIMEOUT {
+            return Ok(false);
         }
     }
-    close(&connection).await;
-    Ok(is_silent)
+    Ok(true)
 }
 
 /// Queue that receives events.
@@ -157,20 +153,7 @@ fn bound_queues<'a>(queues: &'a [QueueState], bindings: &'a [BindingState]) -> V
 }
 
 fn any_matches(patterns: &[impl AsRef<str>], event_type: &str) -> bool {
-    patterns.iter().any(|pattern| matches(pattern.as_ref(), event_type))
-}
-
-/// Returns true if a pattern of a topic exchange matches a routing key: `*` stands for one word, and `#` for any number.
-pub(super) fn matches(pattern: &str, key: &str) -> bool {
-    fn words_match(pattern: &[&str], key: &[&str]) -> bool {
-        match (pattern, key) {
-            ([], []) => true,
-            (["#", rest @ ..], _) => (0..=key.len()).any(|skipped| words_match(rest, &key[skipped..])),
-            ([first, rest @ ..], [word, others @ ..]) => (*first == "*" || first == word) && words_match(rest, others),
-            _ => false,
-        }
-    }
-    words_match(&pattern.split('.').collect::<Vec<_>>(), &key.split('.').collect::<Vec<_>>())
+    patterns.iter().any(|pattern| topic_matches(pattern.as_ref(), event_type))
 }
 
 fn findings(bound: &[BoundQueue<'_>], refused: &RefusedEvents, silent: &BTreeSet<&str>) -> Vec<Finding> {
@@ -185,12 +168,12 @@ fn findings(bound: &[BoundQueue<'_>], refused: &RefusedEvents, silent: &BTreeSet
         let events: i64 = queue.refused(refused).map(|(_, events)| events).sum();
         explained.extend(queue.refused(refused).map(|(event_type, _)| event_type));
         let problem = if events == 0 { problem } else { format!("{problem}; {events} events wait in the outbox") };
-        findings.push(Finding::new(format!("queue {name}"), problem, format!("{advice}. {MORE}")));
+        findings.push(Finding::new(format!("queue {name}"), problem, format!("{advice}. {AFTERWARDS}")));
     }
     for (event_type, events) in refused.iter().filter(|(event_type, _)| !explained.contains(event_type.as_str())) {
         let is_bound = |queue: &&BoundQueue<'_>| any_matches(&queue.patterns, event_type);
         let names: Vec<&str> = bound.iter().filter(is_bound).map(|queue| queue.state.name.as_str()).collect();
-        let advice = format!("check the limits and the nodes of these queues. {MORE}");
+        let advice = format!("check the limits and the nodes of these queues. {AFTERWARDS}");
         findings.push(unnamed(event_type, *events, &names, &advice));
     }
     findings
@@ -220,7 +203,7 @@ mod tests {
             ("*", "order.closed", false),
             ("order.paid", "order.closed", false),
         ] {
-            assert_eq!(matches(pattern, key), expected, "{pattern} {key}");
+            assert_eq!(topic_matches(pattern, key), expected, "{pattern} {key}");
         }
     }
 

@@ -1,8 +1,8 @@
 use std::collections::BTreeSet;
 
-use super::event_queues::matches;
 use super::management_state::BindingState;
 use crate::topology::EVENTS_EXCHANGE;
+use crate::topology::routing::topic_matches;
 use crate::{Management, ManagementError};
 
 /// Routes from the exchange of events to its queues, as the management API shows them.
@@ -29,7 +29,7 @@ impl EventRoutes {
     /// [`crate::OutgoingMessage::directly_to`]).
     #[must_use]
     pub fn queues(&self, event_type: &str) -> Option<BTreeSet<&str>> {
-        let bound = || self.bindings.iter().filter(|binding| matches(&binding.routing_key, event_type));
+        let bound = || self.bindings.iter().filter(|binding| topic_matches(&binding.routing_key, event_type));
         let is_alone = !self.queues.contains(event_type) && bound().all(|binding| binding.destination_type == "queue");
         is_alone.then(|| bound().map(|binding| binding.destination.as_str()).collect())
     }

@@ -4,48 +4,37 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 
 /// A queue of a virtual host. RabbitMQ updates the figures every few seconds.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[serde(default)]
 pub struct QueueState {
     /// Name of the queue.
     pub name: String,
     /// Number of all messages, or `None` if RabbitMQ has not counted them yet, as after a restart.
     pub messages: Option<u64>,
     /// Number of messages that can be delivered.
-    #[serde(default)]
     pub messages_ready: u64,
     /// Size of these messages in bytes.
-    #[serde(default)]
     pub(crate) message_bytes_ready: u64,
     /// Number of messages that were delivered and not acknowledged.
-    #[serde(default)]
     pub messages_unacknowledged: u64,
     /// Number of messages that the queue keeps until a time of their own. RabbitMQ 4.3 and later have it, for retries, and
     /// 4.4 and later also for the header `x-opt-delivery-time`.
-    #[serde(default)]
     pub(crate) messages_delayed: u64,
     /// Number of consumers.
-    #[serde(default)]
     pub consumers: u64,
     /// Arguments with which the queue was declared.
-    #[serde(default)]
     pub(crate) arguments: Map<String, Value>,
     /// Name of the policy that applies to the queue.
-    #[serde(default)]
     pub(crate) policy: Option<String>,
     /// Name of the operator policy that applies to the queue.
-    #[serde(default)]
     pub(crate) operator_policy: Option<String>,
     /// Settings of both policies: an object, or an empty list if there are none.
-    #[serde(default)]
     pub(crate) effective_policy_definition: Value,
     /// `running` or, if the queue is unavailable, `down`, `stopped`, `crashed` or `minority`.
-    #[serde(default)]
     pub(crate) state: Option<String>,
     /// Nodes with a member of a quorum queue.
-    #[serde(default)]
     pub(crate) members: Vec<String>,
     /// Nodes with a member that runs.
-    #[serde(default)]
     pub(crate) online: Vec<String>,
 }
 
@@ -112,26 +101,6 @@ pub(crate) struct FeatureFlag {
 }
 
 impl QueueState {
-    /// Creates the state of a queue from the figures that AMQP returns.
-    pub(crate) fn ready(name: &str, messages: u64, consumers: u64) -> Self {
-        Self {
-            name: name.to_owned(),
-            messages: Some(messages),
-            messages_ready: messages,
-            message_bytes_ready: 0,
-            messages_unacknowledged: 0,
-            messages_delayed: 0,
-            consumers,
-            arguments: Map::new(),
-            policy: None,
-            operator_policy: None,
-            effective_policy_definition: Value::Null,
-            state: None,
-            members: Vec::new(),
-            online: Vec::new(),
-        }
-    }
-
     /// Returns the value of a setting that is in effect. A policy can add settings to the arguments. If both set a
     /// number, the lower one is in effect.
     pub(crate) fn effective(&self, name: &str) -> &Value {

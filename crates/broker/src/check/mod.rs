@@ -4,7 +4,8 @@
 //! while a role runs whether its objects exist. [`verify`] compares the broker with the topology, for which
 //! [`broker_state`] and [`version`] examine the responses of the [`management`] API, which [`management_state`]
 //! defines. [`doctor`] adds the rights of the user and the [`alarms`]. The results are a [`finding`] each. [`depths`]
-//! counts the messages in the queues, and [`users`] lists the rights of each role.
+//! counts the messages in the queues, and [`users`] lists the rights of each role. All of them query the broker through
+//! an [`inspection`].
 
 pub(crate) mod alarms;
 pub(crate) mod broker_state;
@@ -14,6 +15,7 @@ pub(crate) mod doctor;
 pub(crate) mod event_queues;
 pub(crate) mod event_routes;
 pub(crate) mod finding;
+mod inspection;
 pub(crate) mod management;
 pub(crate) mod management_state;
 pub(crate) mod owner;

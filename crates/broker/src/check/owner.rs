@@ -11,10 +11,11 @@ use std::time::Duration;
 use lapin::options::{QueueBindOptions, QueueDeleteOptions};
 use lapin::types::FieldTable;
 use lapin::{BasicProperties, Channel};
+use serde_json::json;
 
 use super::declare::declare_queue;
-use crate::connection::close;
-use crate::topology::{Argument, LANES_EXCHANGE, Queue};
+use super::inspection::inspect;
+use crate::topology::{LANES_EXCHANGE, Queue};
 use crate::{Broker, BrokerError, OutgoingMessage, PublishError, Publisher};
 
 /// Queue whose bindings are the mark.
@@ -94,14 +95,11 @@ pub async fn compare_owner(
     let mut publisher = Publisher::new(broker.clone(), "owner", REPLY_TIMEOUT);
     let results = publisher.publish(&messages).await;
     publisher.close().await;
-    let mut is_routed = Vec::with_capacity(results.len());
-    for result in results {
-        is_routed.push(match result {
-            Ok(()) => true,
-            Err(PublishError::Unroutable(_)) => false,
-            Err(error) => return Err(error),
-        });
-    }
+    let is_routed = |result| match result {
+        Err(PublishError::Unroutable(_)) => Ok(false),
+        result => result.map(|()| true),
+    };
+    let is_routed: Vec<bool> = results.into_iter().map(is_routed).collect::<Result<_, _>>()?;
     let [is_all_routed, is_routed @ ..] = is_routed.as_slice() else { return Ok(None) };
     Ok((!is_all_routed).then(|| is_routed.chunks(4).map(owner).collect()))
 }
@@ -121,17 +119,16 @@ fn owner(is_routed: &[bool]) -> VhostOwner {
 /// # Errors
 /// [`BrokerError`] if the broker cannot be reached, or the user lacks a right.
 pub async fn claim_vhost(broker: &Broker, identity: &DatabaseIdentity) -> Result<(), BrokerError> {
-    let connection = broker.connect("owner").await?;
-    let channel = broker.channel(&connection).await?;
-    let claimed = replace_mark(&channel, identity).await.map_err(|error| broker.error(&error));
-    close(&connection).await;
-    claimed
+    inspect(broker, "owner", async |inspection| {
+        replace_mark(&inspection.channel().await?, identity).await.map_err(|error| broker.error(&error))
+    })
+    .await
 }
 
 async fn replace_mark(channel: &Channel, identity: &DatabaseIdentity) -> Result<(), lapin::Error> {
     // The bindings of the old mark are deleted with the queue.
     channel.queue_delete(OWNER_QUEUE.into(), QueueDeleteOptions::default()).await?;
-    let arguments = vec![("x-queue-type", Argument::Text("quorum")), ("x-message-ttl", Argument::Number(0))];
+    let arguments = json!({ "x-queue-type": "quorum", "x-message-ttl": 0 });
     declare_queue(&Queue { name: OWNER_QUEUE.to_owned(), arguments }, channel).await?;
     for key in identity.keys().iter().rev() {
         let (options, arguments) = (QueueBindOptions::default(), FieldTable::default());

@@ -4,17 +4,14 @@
 //! RabbitMQ 4.2.6, the right to configure the object in 4.2.6 and 4.3.0, and any right to it since 4.2.7 and 4.3.1. A
 //! refusal therefore does not mean that the object is missing. If it is, publishing or consuming fails later.
 
-use std::collections::HashSet;
 use std::time::Duration;
 
-use lapin::options::BasicPublishOptions;
-use lapin::{BasicProperties, Channel, Connection};
+use lapin::Connection;
 use tokio::time::timeout;
 
-use super::declare::{find_exchange, find_queue};
+use super::inspection::{Inspection, Refusals, inspect};
 use crate::connection::close;
-use crate::topology::routing::group_of_queue;
-use crate::topology::{Exchange, LANES_EXCHANGE, Queue};
+use crate::topology::LANES_EXCHANGE;
 use crate::{Broker, BrokerError, Topology};
 
 /// Time after which a broker that does not reply to a publisher counts as blocking it.
@@ -26,10 +23,8 @@ const BLOCKED_WITHIN: Duration = Duration::from_secs(1);
 /// # Errors
 /// [`BrokerError::Topology`] with the first object that is missing.
 pub async fn check_presence(topology: &Topology, broker: &Broker) -> Result<(), BrokerError> {
-    let connection = broker.connect("check").await?;
-    let outcome = find_all(topology, broker, &connection, &mut HashSet::new()).await;
-    close(&connection).await;
-    outcome
+    let mut refusals = Refusals::default();
+    inspect(broker, "check", async |inspection| inspection.find_all(topology, &mut refusals).await.map(drop)).await
 }
 
 /// Checks repeatedly whether the broker is ready for a process.
@@ -39,16 +34,14 @@ pub struct BrokerProbe {
     /// A connection that the broker has blocked. It cannot be closed before the broker reads again, and each new one
     /// would be blocked as well.
     blocked: Option<Connection>,
-    /// Objects to which the user has no right. They are checked only once, because the broker logs each refusal as an
-    /// error.
-    refused: HashSet<String>,
+    refusals: Refusals,
 }
 
 impl BrokerProbe {
     /// Creates a probe for a process that uses this topology.
     #[must_use]
     pub fn new(broker: Broker, topology: Topology) -> Self {
-        Self { broker, topology, blocked: None, refused: HashSet::new() }
+        Self { broker, topology, blocked: None, refusals: Refusals::default() }
     }
 
     /// Checks that all exchanges and queues of the topology exist, and that the broker accepts messages.
@@ -75,81 +68,13 @@ impl BrokerProbe {
     }
 
     async fn check_with(&mut self, connection: &Connection) -> Result<(), BrokerError> {
-        find_all(&self.topology, &self.broker, connection, &mut self.refused).await?;
-        match timeout(BLOCKED_WITHIN, try_publishing(&self.broker, connection, LANES_EXCHANGE)).await {
+        let inspection = Inspection { broker: &self.broker, connection };
+        inspection.find_all(&self.topology, &mut self.refusals).await?;
+        match timeout(BLOCKED_WITHIN, inspection.try_publishing(LANES_EXCHANGE)).await {
             // A role without this right does not publish.
             Ok(Ok(()) | Err(BrokerError::AccessRefused(_) | BrokerError::Protocol(_))) => Ok(()),
             Ok(Err(error)) => Err(error),
             Err(_) => Err(BrokerError::Blocked),
-        }
-    }
-}
-
-/// Checks that the user may publish to an exchange, and that the broker accepts messages. The message is part of a
-/// transaction that is rolled back, so it is never routed. A refusal closes the channel, so each check opens its own.
-pub(crate) async fn try_publishing(
-    broker: &Broker,
-    connection: &Connection,
-    exchange: &'static str,
-) -> Result<(), BrokerError> {
-    let channel = broker.channel(connection).await?;
-    let attempt = async {
-        channel.tx_select().await?;
-        let (options, properties) = (BasicPublishOptions::default(), BasicProperties::default());
-        drop(channel.basic_publish(exchange.into(), "doctor.nowhere".into(), options, b"", properties).await?);
-        channel.tx_rollback().await
-    };
-    let outcome = attempt.await.map_err(|error| broker.error(&error));
-    let _ = channel.close(200, "OK".into()).await;
-    outcome
-}
-
-/// Checks that all objects exist. Those in `refused` are skipped, and those to which the user has no right are added to
-/// it.
-async fn find_all(
-    topology: &Topology,
-    broker: &Broker,
-    connection: &Connection,
-    refused: &mut HashSet<String>,
-) -> Result<(), BrokerError> {
-    let mut channel = broker.channel(connection).await?;
-    let exchanges = topology.exchanges.iter().map(Object::Exchange);
-    for object in exchanges.chain(topology.queues.iter().map(Object::Queue)) {
-        if refused.contains(object.group()) {
-            continue;
-        }
-        match object.find(&channel).await.map_err(|error| broker.error(&error)) {
-            Ok(()) => {}
-            Err(BrokerError::AccessRefused(_)) => {
-                refused.insert(object.group().to_owned());
-                // The broker closes a channel when it refuses access.
-                channel = broker.channel(connection).await?;
-            }
-            Err(error) => return Err(error),
-        }
-    }
-    Ok(())
-}
-
-/// An object of the topology.
-enum Object<'a> {
-    Exchange(&'a Exchange),
-    Queue(&'a Queue),
-}
-
-impl Object<'_> {
-    async fn find(&self, channel: &Channel) -> Result<(), lapin::Error> {
-        match self {
-            Self::Exchange(exchange) => find_exchange(exchange.name, channel).await,
-            Self::Queue(queue) => find_queue(&queue.name, channel).await.map(drop),
-        }
-    }
-
-    /// Returns the name that objects with the same rights share: that of an exchange, or of all queues of one use.
-    fn group(&self) -> &str {
-        match self {
-            Self::Exchange(exchange) => exchange.name,
-            Self::Queue(queue) => group_of_queue(&queue.name),
         }
     }
 }

@@ -19,59 +19,26 @@ pub struct BrokerUser {
 }
 
 const NOTHING: &str = "^$";
+const ALL: &str = "^overdue[.]";
 
 /// Returns the users of a deployment.
 #[must_use]
 pub fn users() -> [BrokerUser; 6] {
     let kinds = TimeoutKind::ALL.map(TimeoutKind::as_str).join("|");
+    let workers_read = format!("^overdue[.]v1[.](parked|commands|due[.]({kinds})([.][0-9]+)?)$");
+    let user = |name, write, read: &str| BrokerUser { name, configure: NOTHING, write, read: read.into(), tags: "" };
     [
         // Services that publish order IDs themselves may not publish events, because subscribers trust those.
-        BrokerUser {
-            name: "overdue-publisher",
-            configure: NOTHING,
-            write: "^overdue[.]delay$",
-            read: NOTHING.to_owned(),
-            tags: "",
-        },
+        user("overdue-publisher", "^overdue[.]delay$", NOTHING),
         // Services that only arm and cancel timers need no other right.
-        BrokerUser {
-            name: "overdue-timers",
-            configure: NOTHING,
-            write: "^overdue[.]commands$",
-            read: NOTHING.to_owned(),
-            tags: "",
-        },
-        BrokerUser {
-            name: "overdue-relay",
-            configure: NOTHING,
-            write: "^overdue[.](lanes|events)$",
-            read: NOTHING.to_owned(),
-            tags: "",
-        },
-        BrokerUser {
-            name: "overdue-worker",
-            configure: NOTHING,
-            write: "^overdue[.](lanes|parked|unreadable|commands)$",
-            read: format!("^overdue[.]v1[.](parked|commands|due[.]({kinds})([.][0-9]+)?)$"),
-            tags: "",
-        },
+        user("overdue-timers", "^overdue[.]commands$", NOTHING),
+        user("overdue-relay", "^overdue[.](lanes|events)$", NOTHING),
+        user("overdue-worker", "^overdue[.](lanes|parked|unreadable|commands)$", &workers_read),
         // Events that could not be delivered are published to a lane.
-        BrokerUser {
-            name: "overdue-webhooks",
-            configure: NOTHING,
-            write: "^overdue[.](lanes|parked)$",
-            read: "^overdue[.]v1[.]webhook[.]".to_owned(),
-            tags: "",
-        },
+        user("overdue-webhooks", "^overdue[.](lanes|parked)$", "^overdue[.]v1[.]webhook[.]"),
         // The commands `topology`, `doctor` and `parked` use this one. Binding a queue needs the rights to write to it
         // and to read the exchange.
-        BrokerUser {
-            name: "overdue-operator",
-            configure: "^overdue[.]",
-            write: "^overdue[.]",
-            read: "^overdue[.]".to_owned(),
-            tags: "monitoring",
-        },
+        BrokerUser { configure: ALL, tags: "monitoring", ..user("overdue-operator", ALL, ALL) },
     ]
 }
 

@@ -1,9 +1,9 @@
-use lapin::Connection;
+use lapin::Channel;
 
 use super::broker_state::BrokerState;
-use super::declare::{declare_exchange, declare_queue, find_exchange, find_queue};
+use super::declare::{declare_exchange, declare_queue};
 use super::finding::{Finding, Verification};
-use crate::connection::close;
+use super::inspection::{Inspection, find_exchange, find_queue, inspect};
 use crate::topology::routing::is_due_queue;
 use crate::{Broker, BrokerError, Management, QueueState, Topology};
 
@@ -26,16 +26,13 @@ pub async fn verify(
     broker: &Broker,
     management: Option<&Management>,
 ) -> Result<Verification, BrokerError> {
-    let mut verification = Verification::default();
     let state = match management {
         Some(management) => Some(BrokerState::load(management, broker.vhost()).await),
         None => None,
     };
     let loaded = state.as_ref().and_then(|state| state.as_ref().ok());
-    let connection = broker.connect("verify").await?;
-    let outcome = verify_by_amqp(topology, broker, loaded, &connection, &mut verification).await;
-    close(&connection).await;
-    outcome?;
+    let mut verification =
+        inspect(broker, "verify", async |inspection| verify_by_amqp(&inspection, topology, loaded).await).await?;
     match state {
         Some(Ok(state)) => verify_state(topology, broker, &state, &mut verification),
         // A check that the user has requested and that failed must not count as passed.
@@ -99,92 +96,67 @@ fn quoted(word: &str) -> String {
 }
 
 /// Checks that all objects exist and have the right arguments. A passive declaration shows whether an object exists. An
-/// active one of an existing object changes nothing, but is refused if the arguments differ. A refusal closes the
-/// channel, so each object gets a new one.
+/// active one of an existing object changes nothing, but is refused if the arguments differ.
 async fn verify_by_amqp(
+    inspection: &Inspection<'_>,
     topology: &Topology,
-    broker: &Broker,
     state: Option<&BrokerState>,
-    connection: &Connection,
-    verification: &mut Verification,
-) -> Result<(), BrokerError> {
+) -> Result<Verification, BrokerError> {
+    let (mut findings, mut commands) = (Vec::new(), Vec::new());
     for exchange in &topology.exchanges {
-        let channel = broker.channel(connection).await?;
-        let outcome = async {
-            find_exchange(exchange.name, &channel).await?;
-            declare_exchange(exchange, &channel).await
+        let declare = async |channel: &Channel| {
+            find_exchange(exchange.name, channel).await?;
+            declare_exchange(exchange, channel).await
         };
-        if let Some(fault) = fault(broker, outcome.await)? {
-            let replace = format!("delete it and run `{DECLARE}`");
-            verification.findings.push(fault.finding(format!("exchange {}", exchange.name), replace));
-        }
-        let _ = channel.close(200, "OK".into()).await;
+        let Err(error) = inspection.attempt(declare).await? else { continue };
+        let replace = || format!("delete it and run `{DECLARE}`");
+        findings.push(object_finding(format!("exchange {}", exchange.name), error, replace)?);
     }
     for queue in &topology.queues {
-        let channel = broker.channel(connection).await?;
         let mut ready = 0;
-        let outcome = async {
-            ready = find_queue(&queue.name, &channel).await?.0.into();
-            declare_queue(queue, &channel).await
+        let declare = async |channel: &Channel| {
+            ready = find_queue(&queue.name, channel).await?.messages_ready;
+            declare_queue(queue, channel).await
         };
-        if let Some(fault) = fault(broker, outcome.await)? {
-            // AMQP counts ready messages only, and neither unacknowledged ones nor expired ones that the next queue has
-            // not accepted.
-            let messages = state.and_then(|state| state.messages(&queue.name)).map(|messages| messages.max(ready));
-            if matches!(fault, ObjectFault::Different(_)) && messages == Some(0) {
-                if verification.commands.is_empty() {
-                    verification.commands.push(STOP_FIRST.to_owned());
-                }
-                verification.commands.push(delete(broker, &queue.name));
+        let Err(error) = inspection.attempt(declare).await? else { continue };
+        // The queue must be deleted and declared again, but not while it has messages. AMQP counts ready messages only,
+        // and neither unacknowledged ones nor expired ones that the next queue has not accepted.
+        let replace = || match state.and_then(|state| state.messages(&queue.name)).map(|all| all.max(ready)) {
+            Some(0) => {
+                commands.push(delete(inspection.broker, &queue.name));
+                format!("stop all processes, delete the queue, which is empty, and run `{DECLARE}`")
             }
-            // The queue must be deleted and declared again, but not while it has messages.
-            let replace = match messages {
-                Some(0) => format!("stop all processes, delete the queue, which is empty, and run `{DECLARE}`"),
-                Some(messages) => format!(
-                    "{messages} messages wait in it: stop the relays, so that new ones wait in the outbox, and verify again when it is empty"
-                ),
-                None => format!(
-                    "stop all processes, delete the queue once the management API shows that it is empty, and run `{DECLARE}`"
-                ),
-            };
-            verification.findings.push(fault.finding(format!("queue {}", queue.name), replace));
-        }
-        let _ = channel.close(200, "OK".into()).await;
+            Some(messages) => format!(
+                "{messages} messages wait in it: stop the relays, so that new ones wait in the outbox, and verify again when it is empty"
+            ),
+            None => format!(
+                "stop all processes, delete the queue once the management API shows that it is empty, and run `{DECLARE}`"
+            ),
+        };
+        findings.push(object_finding(format!("queue {}", queue.name), error, replace)?);
     }
-    Ok(())
-}
-
-/// The fault of an exchange or a queue, with the broker's message.
-enum ObjectFault {
-    Missing,
-    /// The object has other arguments.
-    Different(String),
-    /// The user has no right to the object.
-    Refused(String),
-}
-
-impl ObjectFault {
-    /// Returns the finding. `replace` is the advice for an object with other arguments.
-    fn finding(self, object: String, replace: String) -> Finding {
-        match self {
-            Self::Missing => Finding::new(object, "is missing", format!("run `{DECLARE}`")),
-            Self::Different(text) => {
-                Finding::new(object, format!("was declared with different arguments ({text})"), replace)
-            }
-            Self::Refused(text) => {
-                let advice = "verify with a user that may configure and read overdue.*";
-                Finding::new(object, format!("cannot be checked ({text})"), advice)
-            }
-        }
+    if !commands.is_empty() {
+        commands.insert(0, STOP_FIRST.to_owned());
     }
+    Ok(Verification { findings, commands, ..Verification::default() })
 }
 
-fn fault(broker: &Broker, outcome: Result<(), lapin::Error>) -> Result<Option<ObjectFault>, BrokerError> {
-    let Err(error) = outcome else { return Ok(None) };
-    Ok(Some(match broker.error(&error) {
-        BrokerError::Topology(text) if text.starts_with("NOT_FOUND") => ObjectFault::Missing,
-        BrokerError::Topology(text) => ObjectFault::Different(text),
-        BrokerError::AccessRefused(text) => ObjectFault::Refused(text),
+/// Returns the finding for a refused declaration. `replace` is called for an object with other arguments, and returns
+/// the advice.
+fn object_finding(
+    object: String,
+    error: BrokerError,
+    replace: impl FnOnce() -> String,
+) -> Result<Finding, BrokerError> {
+    let (problem, advice) = match error {
+        BrokerError::Topology(text) if text.starts_with("NOT_FOUND") => {
+            ("is missing".to_owned(), format!("run `{DECLARE}`"))
+        }
+        BrokerError::Topology(text) => (format!("was declared with different arguments ({text})"), replace()),
+        BrokerError::AccessRefused(text) => {
+            (format!("cannot be checked ({text})"), "verify with a user that may configure and read overdue.*".into())
+        }
         other => return Err(other),
-    }))
+    };
+    Ok(Finding::new(object, problem, advice))
 }

@@ -158,14 +158,14 @@ impl Broker {
         if connection.is_blocked() {
             return Err(BrokerError::Blocked);
         }
-        if let Ok(channel) = self.channel(connection.connection()).await {
-            return Ok(SharedChannel::new(connection, channel));
+        if let Ok(channel) = self.channel(&connection.connection).await {
+            return Ok(SharedChannel { connection, channel });
         }
         // The connection may be dead, or have as many channels as the broker allows.
         connection.suspect();
         let connection = slot.connection(SharedConnection::is_usable, connect).await?;
-        let channel = self.channel(connection.connection()).await?;
-        Ok(SharedChannel::new(connection, channel))
+        let channel = self.channel(&connection.connection).await?;
+        Ok(SharedChannel { connection, channel })
     }
 
     /// Connects to one of the nodes. If none accepts the connection, the URL and the certificates are read again, and

@@ -26,15 +26,15 @@ struct State<C> {
 
 /// A connection that several channels share.
 pub(crate) struct SharedConnection {
-    connection: Connection,
+    pub(super) connection: Connection,
     /// True if the connection may be dead without a sign of it. New channels use another one.
     is_suspect: AtomicBool,
 }
 
 /// A channel of a shared connection.
 pub(crate) struct SharedChannel {
-    connection: Arc<SharedConnection>,
-    channel: Channel,
+    pub(crate) connection: Arc<SharedConnection>,
+    pub(crate) channel: Channel,
 }
 
 /// Maximum time to close a channel. The connection may be dead without a sign of it.
@@ -95,10 +95,6 @@ impl SharedConnection {
         Self { connection, is_suspect: AtomicBool::new(false) }
     }
 
-    pub(crate) fn connection(&self) -> &Connection {
-        &self.connection
-    }
-
     pub(crate) fn is_usable(&self) -> bool {
         self.connection.status().connected() && !self.is_suspect.load(Ordering::Relaxed)
     }
@@ -122,18 +118,6 @@ impl SharedConnection {
 }
 
 impl SharedChannel {
-    pub(crate) fn new(connection: Arc<SharedConnection>, channel: Channel) -> Self {
-        Self { connection, channel }
-    }
-
-    pub(crate) fn channel(&self) -> &Channel {
-        &self.channel
-    }
-
-    pub(crate) fn connection(&self) -> &SharedConnection {
-        &self.connection
-    }
-
     /// Closes the channel, and its connection if no other channel uses it. It does not wait for a broker that has not
     /// replied before.
     pub(crate) async fn close(self) {

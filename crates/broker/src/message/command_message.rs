@@ -117,18 +117,14 @@ impl CommandMessage {
     pub fn requeued_command(&self, command: &Command, attempts: &Attempts) -> OutgoingMessage {
         let mut headers = republished_headers(self.properties.headers().as_ref());
         insert_attempts(&mut headers, ATTEMPT_HEADER, attempts);
-        let (properties, body) = republished((&self.properties, &self.body), headers, Some(command.body()));
-        let (exchange, routing_key) = (COMMANDS_EXCHANGE, String::new());
-        OutgoingMessage { exchange, routing_key, body, properties, mandatory: true }
+        republished(COMMANDS_EXCHANGE, String::new(), (&self.properties, &self.body), headers, Some(command.body()))
     }
 
     /// `body` is JSON, or `None` to keep the original body.
     fn parked_with(&self, body: Option<Vec<u8>>, reason: ParkReason, detail: &str) -> OutgoingMessage {
         let headers = parked_headers(self.properties.headers().as_ref(), reason, detail);
-        let (properties, body) = republished((&self.properties, &self.body), headers, body);
         // The routing key brings the message back to the commands when it is requeued.
-        let routing_key = COMMANDS_QUEUE.to_owned();
-        OutgoingMessage { exchange: PARKED_EXCHANGE, routing_key, body, properties, mandatory: true }
+        republished(PARKED_EXCHANGE, COMMANDS_QUEUE.to_owned(), (&self.properties, &self.body), headers, body)
     }
 }
 

@@ -106,14 +106,18 @@ pub(crate) fn insert_attempts(headers: &mut FieldTable, name: &'static str, atte
     }
 }
 
+/// Returns a header if it is a count. Clients and versions of the broker write different types.
+pub(crate) fn count(headers: &FieldTable, name: &str) -> Option<u32> {
+    match headers.inner().get(name)? {
+        AMQPValue::LongUInt(number) => Some(*number),
+        AMQPValue::LongInt(number) => u32::try_from(*number).ok(),
+        AMQPValue::LongLongInt(number) => u32::try_from(*number).ok(),
+        _ => None,
+    }
+}
+
 /// Returns the attempts whose number is in the header `name`. A missing or invalid number counts as zero.
 pub(crate) fn attempts(headers: &FieldTable, name: &str) -> Attempts {
-    let made = match headers.inner().get(name) {
-        Some(AMQPValue::LongUInt(number)) => Some(*number),
-        Some(AMQPValue::LongInt(number)) => u32::try_from(*number).ok(),
-        Some(AMQPValue::LongLongInt(number)) => u32::try_from(*number).ok(),
-        _ => None,
-    };
     let history = match headers.inner().get(HISTORY_HEADER) {
         Some(AMQPValue::FieldArray(lines)) => lines.as_slice(),
         _ => &[],
@@ -122,7 +126,7 @@ pub(crate) fn attempts(headers: &FieldTable, name: &str) -> Attempts {
         AMQPValue::LongString(line) => Some(line.to_string().chars().take(LINE_CHARACTERS_MAX).collect()),
         _ => None,
     });
-    Attempts { made: made.unwrap_or(0), history: lines.take(Attempts::HISTORY_MAX).collect() }
+    Attempts { made: count(headers, name).unwrap_or(0), history: lines.take(Attempts::HISTORY_MAX).collect() }
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ use super::headers::{
     ATTEMPT_HEADER, ATTEMPTS_MADE_HEADER, COMPRESSION_HEADER, DELIVERY_TIME_HEADER, DETAIL_HEADER, HISTORY_HEADER,
     LEFT_OUT_HEADER, ORIGINAL_ID_HEADER, REASON_HEADER, UNTIL_HEADER, insert_text,
 };
+use crate::OutgoingMessage;
 
 /// Maximum size of the original headers that are kept. With Overdue's own they must fit into one AMQP frame (128 KiB by
 /// default).
@@ -21,7 +22,7 @@ const DETAIL_CHARACTERS_MAX: usize = 2_000;
 ///
 /// Properties that the new message must not have go on as headers: an expiration would remove it from its queue, a user
 /// ID must be that of the publisher, and a priority would let it overtake others.
-pub(crate) fn republished_properties(original: &BasicProperties, mut headers: FieldTable) -> BasicProperties {
+fn republished_properties(original: &BasicProperties, mut headers: FieldTable) -> BasicProperties {
     let number = |number: Option<u64>| number.map(|number| number.to_string());
     let text = |text: &Option<ShortString>| text.as_ref().map(|text| text.as_str().to_owned());
     let is_foreign = original.app_id().as_ref().is_none_or(|app| app.as_str() != "overdue");
@@ -57,21 +58,26 @@ pub(crate) fn republished_properties(original: &BasicProperties, mut headers: Fi
     properties
 }
 
-/// Returns the properties and the body of the new message. `json` is its body, or `None` to keep the original one.
+/// Returns the new message. `json` is its body, or `None` to keep the original one.
 pub(crate) fn republished(
+    exchange: &'static str,
+    routing_key: String,
     (original, body): (&BasicProperties, &[u8]),
     headers: FieldTable,
     json: Option<Vec<u8>>,
-) -> (BasicProperties, Vec<u8>) {
-    let Some(json) = json else { return (republished_properties(original, headers), body.to_vec()) };
-    let headers = without_headers(&headers, |name| name == COMPRESSION_HEADER);
-    let properties = republished_properties(original, headers);
-    (properties.with_content_type("application/json".into()).with_content_encoding("utf-8".into()), json)
+) -> OutgoingMessage {
+    let properties = match json {
+        None => republished_properties(original, headers),
+        Some(_) => republished_properties(original, without_headers(&headers, |name| name == COMPRESSION_HEADER))
+            .with_content_type("application/json".into())
+            .with_content_encoding("utf-8".into()),
+    };
+    OutgoingMessage { exchange, routing_key, body: json.unwrap_or_else(|| body.to_vec()), properties, mandatory: true }
 }
 
 /// Returns the original headers, with three exceptions:
 ///
-/// - Instructions to the broker get another name. `CC` and `BCC` would also send the message elsewhere, and
+/// - Instructions to the broker get another name. `CC` and `BCC` would also send the message to other queues, and
 ///   `x-opt-delivery-time` would delay it.
 /// - If the headers do not fit into a frame, the largest are left out, and [`LEFT_OUT_HEADER`] is added.
 /// - Attempts and the time at which the message was to leave its lane are left out. The caller adds them if they are
@@ -223,7 +229,8 @@ mod tests {
         let properties =
             BasicProperties::default().with_headers(headers.clone()).with_content_encoding("binary".into());
         assert_eq!(compression_of(&properties).as_deref(), Some("application/x-gzip"));
-        let (properties, _) = republished((&properties, b"compressed"), headers, Some(b"{}".to_vec()));
+        let OutgoingMessage { properties, .. } =
+            republished("", String::new(), (&properties, b"compressed"), headers, Some(b"{}".to_vec()));
         assert_eq!(compression_of(&properties).as_deref(), Some("utf-8"));
         assert!(properties.headers().as_ref().unwrap().contains_key("task"));
     }

@@ -1,6 +1,6 @@
 use lapin::BasicProperties;
 use lapin::message::Delivery;
-use lapin::types::{AMQPValue, FieldTable};
+use lapin::types::FieldTable;
 use order::{Attempts, Deadline, Hop, ParkReason, Shard, TimeoutId, TimeoutKind};
 use serde_json::value::RawValue;
 use time::OffsetDateTime;
@@ -8,8 +8,8 @@ use trace::TraceParent;
 
 use super::compression::compression_of;
 use super::headers::{
-    ATTEMPT_HEADER, ATTEMPTS_MADE_HEADER, DELIVERY_TIME_HEADER, UNTIL_HEADER, attempts, insert_attempts, insert_time,
-    last_dead_lettering, text, time, traceparent, with_headers,
+    ATTEMPT_HEADER, ATTEMPTS_MADE_HEADER, DELIVERY_TIME_HEADER, UNTIL_HEADER, attempts, count, insert_attempts,
+    insert_time, last_dead_lettering, text, time, traceparent, with_headers,
 };
 use super::republish::{parked_headers, republished, retry_headers};
 use super::wire::{self, DecodeError, Decoded, read_body};
@@ -202,7 +202,8 @@ impl TimeoutMessage {
         let mut headers = retry_headers(self.properties.headers().as_ref());
         insert_attempts(&mut headers, ATTEMPT_HEADER, attempts);
         let (kind, shard) = self.route;
-        self.republished(LANES_EXCHANGE, routing_key(hop, kind, shard), body, headers).expiring(hop)
+        republished(LANES_EXCHANGE, routing_key(hop, kind, shard), (&self.properties, &self.body), headers, body)
+            .expiring(hop)
     }
 
     /// Returns the whole message, with its own bytes and headers, to be parked.
@@ -234,19 +235,7 @@ impl TimeoutMessage {
     fn parked_with(&self, body: Option<Vec<u8>>, reason: ParkReason, detail: &str) -> OutgoingMessage {
         let mut headers = parked_headers(self.properties.headers().as_ref(), reason, detail);
         insert_attempts(&mut headers, ATTEMPTS_MADE_HEADER, &self.attempts());
-        self.republished(PARKED_EXCHANGE, self.routing_key.clone(), body, headers)
-    }
-
-    /// Returns a message in the place of this one. `body` is JSON, or `None` to keep the original body.
-    fn republished(
-        &self,
-        exchange: &'static str,
-        routing_key: String,
-        body: Option<Vec<u8>>,
-        headers: FieldTable,
-    ) -> OutgoingMessage {
-        let (properties, body) = republished((&self.properties, &self.body), headers, body);
-        OutgoingMessage { exchange, routing_key, body, properties, mandatory: true }
+        republished(PARKED_EXCHANGE, self.routing_key.clone(), (&self.properties, &self.body), headers, body)
     }
 }
 
@@ -258,17 +247,13 @@ fn last_delay_queue(properties: &BasicProperties) -> Option<String> {
 /// Returns the number of earlier deliveries, which a quorum queue writes into a header
 /// (<https://www.rabbitmq.com/docs/quorum-queues#poison-message-handling>).
 fn delivery_count(properties: &BasicProperties) -> u32 {
-    let count = properties.headers().as_ref().and_then(|headers| headers.inner().get("x-delivery-count"));
-    match count {
-        Some(AMQPValue::LongLongInt(count)) => u32::try_from(*count).unwrap_or(0),
-        Some(AMQPValue::LongInt(count)) => u32::try_from(*count).unwrap_or(0),
-        Some(AMQPValue::LongUInt(count)) => *count,
-        _ => 0,
-    }
+    properties.headers().as_ref().and_then(|headers| count(headers, "x-delivery-count")).unwrap_or(0)
 }
 
 #[cfg(test)]
 mod tests {
+    use lapin::types::AMQPValue;
+
     use super::*;
     use crate::message::headers::insert_text;
 

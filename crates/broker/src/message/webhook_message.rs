@@ -15,7 +15,7 @@ use super::headers::{
     insert_attempts, insert_text, insert_time, text, traceparent,
 };
 use super::parked_message::REQUEUE_LANE;
-use super::republish::{parked_headers, republished_properties, retry_headers};
+use super::republish::{parked_headers, republished, retry_headers};
 use crate::OutgoingMessage;
 use crate::topology::routing::webhook_key;
 use crate::topology::{LANES_EXCHANGE, PARKED_EXCHANGE};
@@ -146,8 +146,6 @@ impl WebhookMessage {
     }
 
     fn republished(&self, exchange: &'static str, lane: impl Display, headers: FieldTable) -> OutgoingMessage {
-        let routing_key = webhook_key(lane, &self.endpoint);
-        let properties = republished_properties(&self.properties, headers);
-        OutgoingMessage { exchange, routing_key, body: self.body.clone(), properties, mandatory: true }
+        republished(exchange, webhook_key(lane, &self.endpoint), (&self.properties, &self.body), headers, None)
     }
 }

@@ -4,7 +4,7 @@ use futures_util::future::join_all;
 use lapin::Connection;
 use tokio::time::timeout;
 
-use super::publisher::{Batch, confirm_messages, publish_on};
+use super::confirms::{Batch, confirm_messages, publish_on};
 use crate::connection::close;
 use crate::{Broker, OutgoingMessage, PublishError};
 
@@ -87,14 +87,8 @@ async fn publish_group(
     });
     match published.await {
         Ok(Ok(())) => {}
-        Ok(Err(error)) => {
-            let error = PublishError::Broker(error);
-            batch.fail_rest(&error, &error);
-        }
-        Err(_) => {
-            let ms = limit.as_millis();
-            batch.fail_rest(&PublishError::Unconfirmed(ms), &PublishError::Unsent(ms));
-        }
+        Ok(Err(error)) => batch.fail_rest(&PublishError::Broker(error)),
+        Err(_) => batch.fail_rest(&PublishError::Unconfirmed(limit.as_millis())),
     }
     batch.into_results(messages)
 }

@@ -157,7 +157,7 @@ impl Session {
     async fn next(&mut self) -> Option<Delivery> {
         let delivery = self.subscription.next().await;
         if delivery.is_none() && self.end.is_none() {
-            self.end = self.subscription.end().map(|end| self.end_of(end));
+            self.end = self.subscription.end.as_ref().map(|end| self.end_of(end));
         }
         delivery
     }
@@ -190,7 +190,7 @@ impl Session {
     }
 
     fn read(&self, delivery: Delivery) -> TimeoutMessage {
-        TimeoutMessage::read(delivery, &self.queue, self.route, self.subscription.broker().id_fields())
+        TimeoutMessage::read(delivery, &self.queue, self.route, self.subscription.broker.id_fields())
     }
 }
 

@@ -1,10 +1,10 @@
 use std::time::Duration;
 
-use futures_util::{FutureExt, StreamExt};
+use futures_util::StreamExt;
+use lapin::Consumer;
 use lapin::message::Delivery;
 use lapin::options::{BasicAckOptions, BasicCancelOptions, BasicConsumeOptions, BasicQosOptions};
 use lapin::types::{AMQPValue, FieldTable};
-use lapin::{Channel, Consumer};
 use tokio::time::timeout;
 use uuid::Uuid;
 
@@ -14,12 +14,12 @@ use crate::{Broker, BrokerError};
 /// A consumer of one queue, with a channel of its own. Messages that were not acknowledged return to
 /// the queue when the subscription is closed, or when the program dies.
 pub(crate) struct Subscription {
-    broker: Broker,
+    pub(super) broker: Broker,
     shared: SharedChannel,
     consumer: Consumer,
     /// `None` while the subscription lasts. The library reports the end only once, perhaps while messages are received
     /// with others.
-    end: Option<SubscriptionEnd>,
+    pub(super) end: Option<SubscriptionEnd>,
 }
 
 /// The reason for the end of a subscription.
@@ -54,7 +54,7 @@ impl Subscription {
     /// broker sends.
     pub(crate) async fn open(broker: &Broker, queue: &str, prefetch: u16) -> Result<Self, BrokerError> {
         let shared = broker.consumer_channel().await?;
-        let channel = shared.channel();
+        let channel = &shared.channel;
         let error = |error: lapin::Error| broker.error(&error);
         channel.basic_qos(prefetch, BasicQosOptions::default()).await.map_err(error)?;
         let tag = format!("{CONSUMER_TAG}{}", Uuid::now_v7());
@@ -65,28 +65,6 @@ impl Subscription {
             .await
             .map_err(error)?;
         Ok(Self { broker: broker.clone(), shared, consumer, end: None })
-    }
-
-    /// Returns the broker of the queue.
-    pub(crate) fn broker(&self) -> &Broker {
-        &self.broker
-    }
-
-    /// Waits for a message and receives with it the others that have arrived, until they have `bytes_max` or more.
-    /// Returns `None` if the subscription has ended.
-    ///
-    /// May be dropped while it waits.
-    pub(crate) async fn receive(&mut self, bytes_max: usize) -> Option<Vec<Delivery>> {
-        let first = self.next().await?;
-        let mut bytes = first.data.len();
-        let mut deliveries = vec![first];
-        while bytes < bytes_max
-            && let Some(Some(delivery)) = self.next().now_or_never()
-        {
-            bytes += delivery.data.len();
-            deliveries.push(delivery);
-        }
-        Some(deliveries)
     }
 
     /// Waits for one message. Returns `None` if the subscription has ended.
@@ -100,15 +78,10 @@ impl Subscription {
         self.end = Some(match self.consumer.next().await {
             Some(Ok(delivery)) => return Some(delivery),
             Some(Err(error)) => SubscriptionEnd::Closed(self.broker.error(&error).to_string()),
-            None if self.channel().status().connected() => SubscriptionEnd::Cancelled,
+            None if self.shared.channel.status().connected() => SubscriptionEnd::Cancelled,
             None => SubscriptionEnd::Closed(NO_REASON.to_owned()),
         });
         None
-    }
-
-    /// Returns the reason for the end, or `None` while the subscription lasts.
-    pub(crate) fn end(&self) -> Option<&SubscriptionEnd> {
-        self.end.as_ref()
     }
 
     /// Acknowledges the message with this tag: the broker removes it from the queue.
@@ -122,7 +95,7 @@ impl Subscription {
     }
 
     async fn ack_with(&self, tag: u64, options: BasicAckOptions) -> Result<(), BrokerError> {
-        match timeout(ACK_TIMEOUT, self.channel().basic_ack(tag, options)).await {
+        match timeout(ACK_TIMEOUT, self.shared.channel.basic_ack(tag, options)).await {
             Ok(acked) => acked.map_err(|error| self.broker.error(&error)),
             Err(_) => {
                 let (address, timeout_ms) = (self.broker.address().to_owned(), ACK_TIMEOUT.as_millis());
@@ -133,14 +106,10 @@ impl Subscription {
 
     /// Ends the subscription. The broker returns all messages that were not acknowledged to the queue.
     pub(crate) async fn close(self) {
-        let cancel = self.channel().basic_cancel(self.consumer.tag(), BasicCancelOptions::default());
+        let cancel = self.shared.channel.basic_cancel(self.consumer.tag(), BasicCancelOptions::default());
         if timeout(CANCEL_TIMEOUT, cancel).await.is_err() {
-            self.shared.connection().suspect();
+            self.shared.connection.suspect();
         }
         self.shared.close().await;
-    }
-
-    fn channel(&self) -> &Channel {
-        self.shared.channel()
     }
 }

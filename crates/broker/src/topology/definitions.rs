@@ -1,6 +1,6 @@
 use serde_json::{Value, json};
 
-use super::{Argument, Arguments, Topology};
+use super::Topology;
 
 impl Topology {
     /// Returns the topology as a definitions file, which `rabbitmqctl import_definitions` can import.
@@ -9,14 +9,12 @@ impl Topology {
         let exchanges = self.exchanges.iter().map(|exchange| {
             json!({
                 "name": exchange.name, "vhost": vhost, "type": exchange.kind,
-                "durable": true, "auto_delete": false, "internal": false,
-                "arguments": arguments_json(&exchange.arguments),
+                "durable": true, "auto_delete": false, "internal": false, "arguments": exchange.arguments,
             })
         });
         let queues = self.queues.iter().map(|queue| {
             json!({
-                "name": queue.name, "vhost": vhost, "durable": true, "auto_delete": false,
-                "arguments": arguments_json(&queue.arguments),
+                "name": queue.name, "vhost": vhost, "durable": true, "auto_delete": false, "arguments": queue.arguments,
             })
         });
         let bindings = self.bindings.iter().map(|binding| {
@@ -32,16 +30,4 @@ impl Topology {
             "bindings": bindings.collect::<Vec<_>>(),
         })
     }
-}
-
-/// Returns the arguments of a queue or an exchange as the management API shows them.
-pub(crate) fn arguments_json(arguments: &Arguments) -> Value {
-    let pairs = arguments.iter().map(|(name, value)| {
-        let value = match value {
-            Argument::Text(text) => json!(text),
-            Argument::Number(number) => json!(number),
-        };
-        ((*name).to_owned(), value)
-    });
-    Value::Object(pairs.collect())
 }

@@ -11,6 +11,7 @@ pub(crate) mod role;
 pub(crate) mod routing;
 
 use order::{Hop, Lane, Lanes, Shard, TimeoutKind};
+use serde_json::{Value, json};
 
 use self::routing::{
     due_queue, earlier_foreign_lane_queue, foreign_due_queue, foreign_lane_queue, lane_queue, routing_key, webhook_key,
@@ -98,16 +99,8 @@ pub(crate) struct Binding {
     pub(crate) routing_key: String,
 }
 
-pub(crate) type Arguments = Vec<(&'static str, Argument)>;
-
-/// Value of an `x-` argument.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Argument {
-    Text(&'static str),
-    Number(i64),
-}
-
-use Argument::{Number, Text};
+/// Arguments of an exchange or a queue: a JSON object, as the management API shows them.
+pub(crate) type Arguments = Value;
 
 impl Topology {
     /// Creates the topology with these lanes, without endpoints.
@@ -148,10 +141,7 @@ impl Topology {
         topology.bind(COMMANDS_EXCHANGE, COMMANDS_QUEUE, String::new());
         topology.due_queues.push(COMMANDS_QUEUE.to_owned());
         for queue in [PARKED_QUEUE, UNREADABLE_QUEUE] {
-            topology.add_queue(
-                queue,
-                vec![("x-queue-type", Text("quorum")), ("x-delivery-limit", Number(PARKED_DELIVERY_LIMIT))],
-            );
+            topology.add_queue(queue, json!({ "x-queue-type": "quorum", "x-delivery-limit": PARKED_DELIVERY_LIMIT }));
         }
         topology.bind(UNREADABLE_EXCHANGE, UNREADABLE_QUEUE, String::new());
         topology.bind(PARKED_EXCHANGE, PARKED_QUEUE, String::new());
@@ -176,6 +166,10 @@ impl Topology {
         self
     }
 
+    pub(crate) fn has_queue(&self, name: &str) -> bool {
+        self.queues.iter().any(|queue| queue.name == name)
+    }
+
     /// Adds a lane, which `source` feeds and whose messages go to the exchange `due`.
     fn add_lane(&mut self, source: &'static str, due: &'static str, queue: &str, lane: Lane, shard: Shard) {
         self.add_queue(queue, lane_arguments(lane, due));
@@ -196,18 +190,18 @@ impl Topology {
 }
 
 fn exchanges() -> Vec<Exchange> {
-    let parks_unroutable = || vec![("alternate-exchange", Text(UNROUTABLE_EXCHANGE))];
+    let parks_unroutable = || json!({ "alternate-exchange": UNROUTABLE_EXCHANGE });
     let exchange = |name, kind, arguments| Exchange { name, kind, arguments };
     vec![
-        exchange(UNROUTABLE_EXCHANGE, "fanout", vec![]),
-        exchange(PARKED_EXCHANGE, "fanout", vec![]),
-        exchange(UNREADABLE_EXCHANGE, "fanout", vec![]),
+        exchange(UNROUTABLE_EXCHANGE, "fanout", json!({})),
+        exchange(PARKED_EXCHANGE, "fanout", json!({})),
+        exchange(UNREADABLE_EXCHANGE, "fanout", json!({})),
         exchange(COMMANDS_EXCHANGE, "fanout", parks_unroutable()),
         exchange(DELAY_EXCHANGE, "topic", parks_unroutable()),
-        exchange(LANES_EXCHANGE, "topic", vec![]),
+        exchange(LANES_EXCHANGE, "topic", json!({})),
         exchange(DUE_EXCHANGE, "topic", parks_unroutable()),
         exchange(FOREIGN_DUE_EXCHANGE, "topic", parks_unroutable()),
-        exchange(EVENTS_EXCHANGE, "topic", vec![]),
+        exchange(EVENTS_EXCHANGE, "topic", json!({})),
     ]
 }
 
@@ -237,23 +231,23 @@ fn foreign_bindings(queue: &str, lane: Lane, shard: Shard) -> [Binding; TimeoutK
 /// (<https://www.rabbitmq.com/docs/quorum-queues#dead-lettering>). `x-dead-letter-routing-key` must not be set, because
 /// messages must keep their key. `x-expires` must never be set, because it deletes the queue with all messages in it.
 fn lane_arguments(lane: Lane, due: &'static str) -> Arguments {
-    vec![
-        ("x-queue-type", Text("quorum")),
-        ("x-message-ttl", Number(lane.ttl_ms().cast_signed())),
-        ("x-dead-letter-exchange", Text(due)),
-        ("x-dead-letter-strategy", Text("at-least-once")),
-        ("x-overflow", Text("reject-publish")),
-    ]
+    json!({
+        "x-queue-type": "quorum",
+        "x-message-ttl": lane.ttl_ms(),
+        "x-dead-letter-exchange": due,
+        "x-dead-letter-strategy": "at-least-once",
+        "x-overflow": "reject-publish",
+    })
 }
 
 fn due_arguments() -> Arguments {
-    vec![
-        ("x-queue-type", Text("quorum")),
-        ("x-delivery-limit", Number(DELIVERY_LIMIT)),
-        ("x-dead-letter-exchange", Text(PARKED_EXCHANGE)),
-        ("x-dead-letter-strategy", Text("at-least-once")),
-        ("x-overflow", Text("reject-publish")),
-    ]
+    json!({
+        "x-queue-type": "quorum",
+        "x-delivery-limit": DELIVERY_LIMIT,
+        "x-dead-letter-exchange": PARKED_EXCHANGE,
+        "x-dead-letter-strategy": "at-least-once",
+        "x-overflow": "reject-publish",
+    })
 }
 
 /// Returns the arguments of a due queue of foreign publishers' messages. Workers of earlier versions do not consume
@@ -261,25 +255,21 @@ fn due_arguments() -> Arguments {
 /// moves to the due queue of Overdue's own messages. So does a message at its delivery limit, which is then counted
 /// from zero.
 fn foreign_due_arguments() -> Arguments {
-    vec![
-        ("x-queue-type", Text("quorum")),
-        ("x-delivery-limit", Number(DELIVERY_LIMIT)),
-        ("x-message-ttl", Number(FOREIGN_DUE_TTL_MS)),
-        ("x-dead-letter-exchange", Text(DUE_EXCHANGE)),
-        ("x-dead-letter-strategy", Text("at-least-once")),
-        ("x-overflow", Text("reject-publish")),
-    ]
+    json!({
+        "x-queue-type": "quorum",
+        "x-delivery-limit": DELIVERY_LIMIT,
+        "x-message-ttl": FOREIGN_DUE_TTL_MS,
+        "x-dead-letter-exchange": DUE_EXCHANGE,
+        "x-dead-letter-strategy": "at-least-once",
+        "x-overflow": "reject-publish",
+    })
 }
 
 /// Returns the arguments of the queue of an endpoint, in which events wait however long the endpoint is down. Each time
 /// that the circuit breaker opens, some events return to the queue. The high delivery limit keeps the broker from
 /// dropping them.
 fn webhook_arguments() -> Arguments {
-    vec![
-        ("x-queue-type", Text("quorum")),
-        ("x-delivery-limit", Number(PARKED_DELIVERY_LIMIT)),
-        ("x-overflow", Text("reject-publish")),
-    ]
+    json!({ "x-queue-type": "quorum", "x-delivery-limit": PARKED_DELIVERY_LIMIT, "x-overflow": "reject-publish" })
 }
 
 #[cfg(test)]
@@ -295,11 +285,10 @@ mod tests {
         let lanes: Vec<_> = topology.queues.iter().filter(is_lane).collect();
         assert_eq!(lanes.len(), Lanes::LADDER.len() + 1 + Lanes::FOREIGN.len() + 1);
         for queue in lanes {
-            let argument =
-                |name: &str| queue.arguments.iter().find(|(n, _)| *n == name).map(|(_, value)| value.clone());
-            assert_eq!(argument("x-queue-type"), Some(Text("quorum")));
-            assert_eq!(argument("x-dead-letter-strategy"), Some(Text("at-least-once")));
-            assert_eq!(argument("x-overflow"), Some(Text("reject-publish")));
+            let argument = |name: &str| queue.arguments.get(name);
+            assert_eq!(argument("x-queue-type"), Some(&json!("quorum")));
+            assert_eq!(argument("x-dead-letter-strategy"), Some(&json!("at-least-once")));
+            assert_eq!(argument("x-overflow"), Some(&json!("reject-publish")));
             assert_eq!(argument("x-expires"), None, "it would delete the messages");
             assert_eq!(argument("x-dead-letter-routing-key"), None, "messages must keep their key");
         }

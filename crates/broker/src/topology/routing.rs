@@ -62,6 +62,21 @@ pub(crate) fn routing_key(lane: impl Display, kind: impl Display, shard: Shard) 
     format!("{lane}.{kind}{shard}")
 }
 
+/// Returns true if a pattern of a topic exchange matches a routing key: `*` stands for one word, and `#` for any number
+/// (<https://www.rabbitmq.com/tutorials/amqp-concepts#exchange-topic>).
+#[must_use]
+pub fn topic_matches(pattern: &str, key: &str) -> bool {
+    fn words_match(pattern: &[&str], key: &[&str]) -> bool {
+        match (pattern, key) {
+            ([], []) => true,
+            (["#", rest @ ..], _) => (0..=key.len()).any(|skipped| words_match(rest, &key[skipped..])),
+            ([first, rest @ ..], [word, others @ ..]) => (*first == "*" || first == word) && words_match(rest, others),
+            _ => false,
+        }
+    }
+    words_match(&pattern.split('.').collect::<Vec<_>>(), &key.split('.').collect::<Vec<_>>())
+}
+
 /// Prefix of the names of endpoints' queues.
 const WEBHOOK_QUEUES: &str = "overdue.v1.webhook.";
 

@@ -1,0 +1,79 @@
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use lapin::message::Delivery;
+use tokio::time::timeout;
+
+use super::subscription::Subscription;
+use crate::topology::{COMMANDS_QUEUE, PARKED_QUEUE};
+use crate::{Broker, BrokerError, CommandMessage, IdFields, ParkedMessage};
+
+/// A consumer that receives and acknowledges the messages of its queue in batches.
+pub struct BatchQueue<M> {
+    subscription: Subscription,
+    /// Size at which a batch of messages is complete.
+    batch_bytes: usize,
+    read: fn(Delivery, &IdFields) -> M,
+    tag: fn(&M) -> u64,
+}
+
+/// A consumer of the queue of commands about timers.
+pub type CommandQueue = BatchQueue<CommandMessage>;
+
+/// A consumer of the parked queue.
+pub type ParkedQueue = BatchQueue<ParkedMessage>;
+
+/// Maximum numbers of unacknowledged messages that the broker sends. Parked messages may be large.
+const COMMANDS_PREFETCH: u16 = 256;
+const PARKED_PREFETCH: u16 = 64;
+
+const MIB: usize = 1024 * 1024;
+
+impl CommandQueue {
+    /// Subscribes. The queue must exist.
+    pub async fn open(broker: &Broker) -> Result<Self, BrokerError> {
+        let subscription = Subscription::open(broker, COMMANDS_QUEUE, COMMANDS_PREFETCH).await?;
+        let read = |delivery, _: &IdFields| CommandMessage::read(delivery);
+        Ok(Self { subscription, batch_bytes: MIB, read, tag: |message| message.tag })
+    }
+}
+
+impl ParkedQueue {
+    /// Subscribes. The queue must exist.
+    pub async fn open(broker: &Broker) -> Result<Self, BrokerError> {
+        let subscription = Subscription::open(broker, PARKED_QUEUE, PARKED_PREFETCH).await?;
+        Ok(Self { subscription, batch_bytes: 4 * MIB, read: ParkedMessage::read, tag: |message| message.tag })
+    }
+}
+
+impl<M> BatchQueue<M> {
+    /// Waits for a message and receives with it the others that have arrived. Returns `None` if the subscription has
+    /// ended.
+    ///
+    /// May be dropped while it waits.
+    pub async fn receive(&mut self) -> Option<Vec<M>> {
+        let (mut next, mut bytes, mut messages) = (Some(self.subscription.next().await?), 0, Vec::new());
+        while let Some(delivery) = next {
+            bytes += delivery.data.len();
+            messages.push((self.read)(delivery, self.subscription.broker.id_fields()));
+            next = if bytes < self.batch_bytes { self.subscription.next().now_or_never().flatten() } else { None };
+        }
+        Some(messages)
+    }
+
+    /// Like [`Self::receive`], but returns no messages if none arrives within `wait`.
+    pub async fn receive_within(&mut self, wait: Duration) -> Option<Vec<M>> {
+        timeout(wait, self.receive()).await.unwrap_or_else(|_| Some(Vec::new()))
+    }
+
+    /// Acknowledges these messages and all before them. If that fails, the broker delivers them again.
+    pub async fn ack(&self, messages: &[M]) -> Result<(), BrokerError> {
+        let Some(last) = messages.last().map(self.tag) else { return Ok(()) };
+        self.subscription.ack_up_to(last).await
+    }
+
+    /// Ends the subscription. The broker returns all messages that were not acknowledged to the queue.
+    pub async fn close(self) {
+        self.subscription.close().await;
+    }
+}
