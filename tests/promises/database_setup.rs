@@ -98,10 +98,10 @@ async fn the_advice_about_lost_and_hidden_rows_and_refused_orders_ends_them() {
     let client = world.client(1, Purpose::Shop);
     let hidden = format!("row security hides rows of public.payments from the user {user}");
     for problem in ["a crash of the server empties it", hidden.as_str(), "may insert orders, but not"] {
-        let flaws = async || store::flaws(&client).await.unwrap();
-        let found = flaws().await.into_iter().find(|flaw| flaw.problem.contains(problem)).expect(problem);
+        let findings = async || store::setup_findings(&client).await.unwrap();
+        let found = findings().await.into_iter().find(|finding| finding.problem.contains(problem)).expect(problem);
         world.execute(found.advice.split('`').nth(1).unwrap()).await;
-        assert!(flaws().await.iter().all(|flaw| !flaw.problem.contains(problem)), "{found:?}");
+        assert!(findings().await.iter().all(|finding| !finding.problem.contains(problem)), "{found:?}");
     }
     world.execute(&format!("drop owned by {user}, {role}; drop role {user}; drop role {role}")).await;
     world.close().await;
@@ -113,7 +113,7 @@ async fn roles_that_only_another_database_uses_lack_no_rights() {
     let world = World::bare(&[]).await;
     let create = "do $$ begin create role overdue_mirror; exception when duplicate_object then null; end $$";
     world.execute(create).await;
-    let flaws = store::flaws(&world.client(1, Purpose::Shop)).await.unwrap();
-    assert!(!flaws.iter().any(|flaw| flaw.object == "role overdue_mirror"), "{flaws:?}");
+    let findings = store::setup_findings(&world.client(1, Purpose::Shop)).await.unwrap();
+    assert!(!findings.iter().any(|finding| finding.object == "role overdue_mirror"), "{findings:?}");
     world.close().await;
 }

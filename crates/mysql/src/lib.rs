@@ -9,7 +9,7 @@ mod start;
 mod statement;
 mod value;
 
-pub use check::{Finding, Report, RowChange, RowChangeKind, Trial, check};
+pub use check::{Report, RowChange, RowChangeKind, Severity, Trial};
 pub use connection::{ReadUrl, ShopError, ShopFault, ShopUrl};
 pub use file::{BadShopFile, ShopFile};
 pub use orders::{CloseResult, LoadedShopOrder, ShopDatabase, ShopOrder, ShopPayment, ShopTrade};

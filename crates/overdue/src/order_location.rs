@@ -94,7 +94,7 @@ impl OrderLocation {
                     _ => tracing::info!(service = address, "orders are in {place}"),
                 }
             }
-            None if settles => match store::held_orders_flaw(client).await {
+            None if settles => match store::held_orders_finding(client).await {
                 Ok(Some(held)) => tracing::warn!(advice = held.advice, "{}: {}", held.object, held.problem),
                 Ok(None) => {}
                 Err(error) => tracing::warn!(%error, "cannot check whether old orders are held back"),

@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use database::Purpose;
+use finding::Finding;
 use futures_util::FutureExt as _;
-use store::{Flaw, Mode};
+use store::Mode;
 use watch::{Report, ReportRequest};
 
 use crate::doctor::{self, Scope};
@@ -28,9 +29,9 @@ pub(crate) async fn make(scope: &Scope, within: Option<Duration>, orders_max: u3
     let request = ReportRequest { reader: &reader, tables: orders.tables(), within, orders_max };
     let mut report = watch::report(period, request).boxed().await?;
     if report.period.mode() == Mode::Watching {
-        for flaw in doctor::examine(scope, false).boxed().await?.into_flaws() {
-            if !report.obstacles.iter().any(|known: &Flaw| known.problem == flaw.problem) {
-                report.obstacles.push(flaw);
+        for finding in Finding::summarize(&doctor::examine(scope, false).boxed().await?.findings) {
+            if !report.obstacles.iter().any(|known: &Finding| known.problem == finding.problem) {
+                report.obstacles.push(finding);
             }
         }
     }

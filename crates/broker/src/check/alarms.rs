@@ -4,9 +4,9 @@
 use std::collections::HashSet;
 use std::time::{Duration, Instant};
 
+use finding::Finding;
 use time::OffsetDateTime;
 
-use super::finding::Finding;
 use super::management_state::Node;
 use super::version::may_stop_dead_lettering;
 use crate::{Management, ManagementError, QueueState};

@@ -1,6 +1,7 @@
 //! Comparison of the live broker, as the management API shows it, with the topology.
 
-use super::finding::Finding;
+use finding::Finding;
+
 use super::management_state::{BindingState, ConsumerState, ExchangeState, FeatureFlag};
 use super::owner::OWNER_QUEUE;
 use super::version::{numbers_of, version_finding, version_notes};

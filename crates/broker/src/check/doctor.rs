@@ -2,15 +2,15 @@
 
 use std::time::{Duration, Instant};
 
+use finding::Finding;
 use lapin::Channel;
 use lapin::options::{BasicGetOptions, BasicNackOptions};
 use time::OffsetDateTime;
 use tokio::time::timeout;
 
 use super::alarms::alarms;
-use super::finding::{Finding, Verification};
 use super::inspection::{Inspection, find_exchange, find_queue, inspect};
-use super::verify::verify;
+use super::verify::{Verification, verify};
 use crate::topology::routing::endpoint_of_queue;
 use crate::topology::{EVENTS_EXCHANGE, LANES_EXCHANGE, PARKED_EXCHANGE, PARKED_QUEUE, UNREADABLE_QUEUE};
 use crate::{Broker, BrokerError, Management, QueueState, Topology};

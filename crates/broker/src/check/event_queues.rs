@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use super::finding::Finding;
+use finding::Finding;
+
 use super::inspection::{Inspection, find_queue, inspect};
 use super::management_state::BindingState;
 use crate::topology::EVENTS_EXCHANGE;

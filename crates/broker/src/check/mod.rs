@@ -3,7 +3,7 @@
 //! [`declare`] creates the topology, and [`owner`] marks the virtual host as that of one database. [`ready`] checks
 //! while a role runs whether its objects exist. [`verify`] compares the broker with the topology, for which
 //! [`broker_state`] and [`version`] examine the responses of the [`management`] API, which [`management_state`]
-//! defines. [`doctor`] adds the rights of the user and the [`alarms`]. The results are a [`finding`] each. [`depths`]
+//! defines. [`doctor`] adds the rights of the user and the [`alarms`]. [`depths`]
 //! counts the messages in the queues, and [`users`] lists the rights of each role. All of them query the broker through
 //! an [`inspection`].
 
@@ -14,7 +14,6 @@ pub(crate) mod depths;
 pub(crate) mod doctor;
 pub(crate) mod event_queues;
 pub(crate) mod event_routes;
-pub(crate) mod finding;
 mod inspection;
 pub(crate) mod management;
 pub(crate) mod management_state;

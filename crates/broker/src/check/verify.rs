@@ -1,11 +1,26 @@
+use finding::Finding;
 use lapin::Channel;
 
 use super::broker_state::BrokerState;
 use super::declare::{declare_exchange, declare_queue};
-use super::finding::{Finding, Verification};
 use super::inspection::{Inspection, find_exchange, find_queue, inspect};
 use crate::topology::routing::is_due_queue;
 use crate::{Broker, BrokerError, Management, QueueState, Topology};
+
+/// The result of a check.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Verification {
+    /// The faults. If there are none, everything that was checked is correct.
+    pub findings: Vec<Finding>,
+    /// Notes about the broker that are not faults by themselves.
+    pub notes: Vec<Finding>,
+    /// Checks that could not be made, with the reason.
+    pub unchecked: Vec<String>,
+    /// Queues of other settings or versions, which do no harm.
+    pub left_over: Vec<Finding>,
+    /// Commands that repair the topology, in this order. They delete only empty queues.
+    pub commands: Vec<String>,
+}
 
 /// Command that creates all missing objects.
 const DECLARE: &str = "overdue topology declare";

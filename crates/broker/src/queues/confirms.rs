@@ -71,7 +71,7 @@ pub(super) async fn publish_on(
             batch.add_sent(message_id, confirm.map_err(|error| broker.error(&error))?);
         }
     }
-    while batch.confirms.len() > 0 {
+    while !batch.confirms.is_empty() {
         batch.confirm_next(broker).await?;
     }
     Ok(())

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use askama::Template;
 use axum::extract::{Extension, State};
 use axum::response::Response;
+use finding::Diagnosis;
 use serde::Deserialize;
 use store::{CheckRow, Checks};
 use time::OffsetDateTime;
@@ -20,7 +21,7 @@ use crate::text::check_rule;
 struct DoctorPage {
     l: Layout,
     last: Result<Option<LastRun>, String>,
-    report: Option<DoctorReport>,
+    report: Option<Diagnosis>,
     is_running: bool,
 }
 
@@ -38,21 +39,6 @@ struct LastRun {
     at: OffsetDateTime,
     by: String,
     took: String,
-}
-
-/// Report of `overdue doctor`.
-#[derive(Deserialize)]
-struct DoctorReport {
-    findings: Vec<DoctorFinding>,
-    #[serde(default)]
-    unchecked: Vec<String>,
-}
-
-#[derive(Deserialize)]
-struct DoctorFinding {
-    object: String,
-    problem: String,
-    advice: String,
 }
 
 /// Report of `overdue audit`.

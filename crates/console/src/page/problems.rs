@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use broker::QueueState;
-use store::{CircuitTarget, Flaw, Overview, ProcessRow, process_flaws};
+use finding::Finding;
+use store::{CircuitTarget, Overview, ProcessRow, process_findings};
 use time::OffsetDateTime;
 
 use crate::format::{count, messages, number, plain};
@@ -168,7 +169,7 @@ impl ProblemFinder<'_> {
             });
         }
         // The console has no list of endpoints, so a missing role `webhooks` is the doctor's to find.
-        for Flaw { object, problem, advice } in process_flaws(processes, false) {
+        for Finding { object, problem, advice } in process_findings(processes, false) {
             let is_role = object.starts_with("role") || object == "processes" && !problem.contains("version");
             let severity = if is_role { Severity::Critical } else { Severity::Minor };
             let text = format!("{object}: {problem}");

@@ -12,62 +12,37 @@ mod report;
 mod statements;
 mod trial;
 
-use std::collections::BTreeSet;
-
+use finding::Finding;
 use order::OrderId;
 use sqlx::mysql::MySqlConnection;
 
 pub use self::changed_rows::{RowChange, RowChangeKind};
 use self::examination::Check;
 use self::orders::ChosenOrders;
-pub use self::report::{Finding, Report, Trial};
-use crate::connection::{Connections, Server, ShopError, ShopUrl};
-use crate::file::{Change, ShopFile};
+pub use self::report::{Report, Severity, Trial};
+use crate::connection::{Server, ShopError};
+use crate::file::Change;
 use crate::orders::{Columns, ShopDatabase};
 
-/// Seconds for which a statement of the test waits for a row that a customer has locked.
-const LOCK_WAIT_S: u32 = 1;
-
-/// Tests a shop file. `ids` names the orders that are closed; without any, due orders are chosen, or others that wait.
-/// `gateways` are those that Overdue can query.
-///
-/// # Errors
-/// [`ShopError`] if the database cannot be reached.
-pub async fn check(file: &ShopFile, url: &ShopUrl, ids: &[OrderId], gateways: &[String]) -> Result<Report, ShopError> {
-    let connections = Connections::new(url.clone(), None, file.time_zone.as_deref(), LOCK_WAIT_S);
-    check_over(&connections, file, ids, gateways).await
-}
-
-async fn check_over(
-    connections: &Connections,
-    file: &ShopFile,
-    ids: &[OrderId],
-    gateways: &[String],
-) -> Result<Report, ShopError> {
-    let report = Report { own_timeout: file.own_timeout.clone(), ..Report::default() };
-    let mut check = Check { file, gateways, report, lines_with_rows: BTreeSet::new() };
-    connections.call(async |connection| check.run(connection, ids).await).await?;
-    Ok(check.report)
-}
-
 impl ShopDatabase {
-    /// Tests the file as [`check()`] does, with orders of its own choice.
-    ///
-    /// # Errors
-    /// [`ShopError`] if the database cannot be reached.
-    pub async fn try_closes(&self, gateways: &[String]) -> Result<Report, ShopError> {
-        check_over(&self.connections, &self.file, &[], gateways).await
+    /// Tests the file. `ids` names the orders that are closed; without any, due orders are chosen, or others that wait.
+    /// `gateways` are those that Overdue can query.
+    pub async fn check(&self, ids: &[OrderId], gateways: &[String]) -> Result<Report, ShopError> {
+        let mut check = self.new_check(gateways);
+        self.connections.call(async |connection| check.run(connection, ids).await).await?;
+        Ok(check.report)
     }
 
-    /// Examines the statements of the file without running them: columns, tables and rights may have changed.
-    ///
-    /// # Errors
-    /// [`ShopError`] if the database cannot be reached.
+    /// Returns the faults of the file's statements, without running them: columns, tables and rights may have changed.
     pub async fn examine(&self) -> Result<Vec<Finding>, ShopError> {
-        let (report, lines_with_rows) = (Report::default(), BTreeSet::new());
-        let mut check = Check { file: &self.file, gateways: &[], report, lines_with_rows };
+        let mut check = self.new_check(&[]);
         self.connections.call(async |connection| check.examine_statements(connection).await).await?;
-        Ok(check.report.findings)
+        Ok(check.report.faults().cloned().collect())
+    }
+
+    fn new_check<'a>(&'a self, gateways: &'a [String]) -> Check<'a> {
+        let (report, lines_with_rows) = Default::default();
+        Check { file: &self.file, address: self.address(), gateways, report, lines_with_rows }
     }
 }
 

@@ -1,3 +1,4 @@
+use finding::Finding;
 use order::OrderId;
 use time::OffsetDateTime;
 
@@ -11,25 +12,20 @@ pub struct Report {
     pub server: String,
     /// Time of the database.
     pub now: Option<OffsetDateTime>,
-    /// Mistakes that keep orders from being closed, and facts that are worth knowing.
-    pub findings: Vec<Finding>,
+    /// Mistakes that keep orders from being closed, and facts that are worth knowing. A problem begins with
+    /// file and line, if a line is concerned.
+    pub findings: Vec<(Severity, Finding)>,
     /// Orders that were closed in transactions that were rolled back.
     pub trials: Vec<Trial>,
-    /// Advice on how to turn off the shop's own timeout.
-    pub own_timeout: Option<String>,
 }
 
-/// Mistake in a shop file, or in the database.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Finding {
-    /// File and line, if a line is concerned.
-    pub place: Option<String>,
-    /// True if orders cannot be closed correctly until this is corrected.
-    pub is_fault: bool,
-    /// Description of the mistake.
-    pub problem: String,
-    /// What to do.
-    pub advice: String,
+/// Severity of a finding.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Severity {
+    /// Orders cannot be closed correctly until the file or the database is corrected.
+    Fault,
+    /// The finding is only worth knowing.
+    Note,
 }
 
 /// Orders that were closed, or recorded as paid, in a transaction that was rolled back.
@@ -46,9 +42,12 @@ pub struct Trial {
 }
 
 impl Report {
-    /// Returns true if the file cannot be used as it is.
-    #[must_use]
-    pub fn has_faults(&self) -> bool {
-        self.findings.iter().any(|finding| finding.is_fault)
+    /// Returns the findings because of which the file cannot be used as it is.
+    pub fn faults(&self) -> impl Iterator<Item = &Finding> {
+        self.findings.iter().filter(|(severity, _)| *severity == Severity::Fault).map(|(_, finding)| finding)
+    }
+
+    pub(super) fn has_faults(&self) -> bool {
+        self.faults().next().is_some()
     }
 }

@@ -2,7 +2,8 @@ use std::path::PathBuf;
 
 use clap::Subcommand;
 use comfy_table::{Table, presets};
-use mysql::{Finding, Report, RowChange, RowChangeKind, ShopError, ShopFault, ShopFile, ShopUrl, Trial};
+use finding::Finding;
+use mysql::{Report, RowChange, RowChangeKind, Severity, ShopDatabase, ShopError, ShopFault, ShopFile, ShopUrl, Trial};
 use order::{Deadline, OrderId};
 use secrecy::{ExposeSecret, SecretString};
 
@@ -62,21 +63,21 @@ async fn check(
     gateway_settings: &GatewaySettings,
 ) -> Result<(), Failure> {
     let file = ShopFile::read(file).map_err(|mistake| Failure::settings(mistake.to_string()))?;
-    let url = file.url_or(settings.url()?).map_err(|mistake| Failure::settings(mistake.to_string()))?;
-    let report = mysql::check(&file, &url, ids, &gateways(gateway_settings)?.names()).await.map_err(failure)?;
-    print(format_args!("{} at {}", escape(&report.server), url.address()));
-    report.trials.iter().for_each(|trial| print_trial(&report, trial, file.unqueried_gateways()));
-    for Finding { place, is_fault, problem, advice } in &report.findings {
-        let place = place.as_ref().map(|place| format!("{place}: ")).unwrap_or_default();
-        let kind = if *is_fault { "" } else { "note: " };
-        print(format_args!("- {kind}{place}{}\n  -> {advice}", escape(problem)));
+    let database = ShopDatabase::new(file, settings.url()?, None);
+    let database = database.map_err(|mistake| Failure::settings(mistake.to_string()))?;
+    let report = database.check(ids, &gateways(gateway_settings)?.names()).await.map_err(failure)?;
+    print(format_args!("{} at {}", escape(&report.server), database.address()));
+    report.trials.iter().for_each(|trial| print_trial(&report, trial, database.unqueried_gateways()));
+    for (severity, Finding { problem, advice, .. }) in &report.findings {
+        let kind = if *severity == Severity::Note { "note: " } else { "" };
+        print(format_args!("- {kind}{}\n  -> {advice}", escape(problem)));
     }
-    if let Some(advice) = &report.own_timeout {
+    if let Some(advice) = database.own_timeout() {
         print(format_args!(
             "- The shop's own timeout must be off, or later than that in this file, because it does not query the gateway.\n  -> {advice}"
         ));
     }
-    match report.findings.iter().filter(|finding| finding.is_fault).count() {
+    match report.faults().count() {
         0 => {
             print("The file can be used: OVERDUE_SHOP_FILE=… overdue run");
             Ok(())

@@ -1,10 +1,10 @@
 use std::time::{Duration, Instant};
 
 use database::SqlxConnection;
+use finding::Finding;
 use order::Deadline;
 use time::OffsetDateTime;
 
-use super::finding::Finding;
 use crate::failure::Failure;
 
 /// Maximum difference between the clocks of this machine and of the database. Up to five minutes, only the times in logs

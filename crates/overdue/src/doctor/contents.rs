@@ -4,12 +4,12 @@
 use std::time::Duration;
 
 use database::{Client, SqlxConnection};
+use finding::Finding;
 use store::{
-    Flaw, GatewayEntry, MissingStock, OrderStore, PageRequest, ParkedGroup, ParkedTable, Processes, StoppedEndpoint,
-    StoppedEndpoints, StoreError, process_flaws,
+    GatewayEntry, MissingStock, OrderStore, PageRequest, ParkedGroup, ParkedTable, Processes, StoppedEndpoint,
+    StoppedEndpoints, StoreError,
 };
 
-use super::finding::Finding;
 use crate::failure::Failure;
 use crate::order_location::OrderLocation;
 use crate::output::escape;
@@ -35,7 +35,7 @@ pub(super) async fn examine_contents(
     settings: &LocalSettings<'_>,
     findings: &mut Vec<Finding>,
 ) -> Result<(), Failure> {
-    findings.extend(missing_indexes(client).await?);
+    findings.extend(store::missing_indexes(client).await?);
     findings.extend(process_findings(client, settings).await?);
     findings.extend(overdue_outbox(connection).await?);
     findings.extend(missing_stock(client).await?);
@@ -55,13 +55,9 @@ pub(super) async fn examine_contents(
     Ok(())
 }
 
-async fn missing_indexes(client: &Client) -> Result<Vec<Finding>, Failure> {
-    let finding = |(index, consequence)| {
-        let problem = format!("is missing or invalid: {consequence}");
-        let advice = "create it as migrations/ does (`create index concurrently`), or `reindex` it if it is invalid";
-        Finding::new(format!("index {index}"), problem, advice)
-    };
-    Ok(store::missing_indexes(client).await?.into_iter().map(finding).collect())
+/// Escapes the problem, which may quote texts from the database.
+pub(super) fn escaped(finding: Finding) -> Finding {
+    Finding { problem: escape(&finding.problem), ..finding }
 }
 
 /// Findings about the processes, about their circuit breakers, and about the place where they look for orders.
@@ -73,15 +69,14 @@ async fn process_findings(client: &Client, settings: &LocalSettings<'_>) -> Resu
         findings.push(Finding::new("order store", conflict.to_string(), advice));
     }
     let processes = Processes::new(client.clone()).all().await?;
-    let mut flaws = process_flaws(&processes, settings.has_endpoints);
-    flaws.extend(store::circuit_flaws(&processes));
-    flaws.extend(store::flaws(client).await?);
+    let mut of_store = store::process_findings(&processes, settings.has_endpoints);
+    of_store.extend(store::circuit_findings(&processes));
+    of_store.extend(store::setup_findings(client).await?);
     if settings.orders.registered().is_remote() {
-        flaws.extend(store::remote_order_flaws(client).await?);
+        of_store.extend(store::remote_order_findings(client).await?);
     }
-    flaws.extend(store::held_orders_flaw(client).await?);
-    let finding = |Flaw { object, problem, advice }| Finding::new(object, escape(&problem), advice);
-    findings.extend(flaws.into_iter().map(finding));
+    of_store.extend(store::held_orders_finding(client).await?);
+    findings.extend(of_store.into_iter().map(escaped));
     for (gateway, orders) in store::unserved_gateways(client, &processes).await? {
         let problem = format!("{orders} orders past their deadline wait for it, but no worker has its settings");
         let advice = "set them for the workers again";
@@ -117,54 +112,33 @@ async fn missing_stock(client: &Client) -> Result<Vec<Finding>, Failure> {
 
 /// Findings about orders and timers that are past their time.
 async fn overdue_work(client: &Client) -> Result<Vec<Finding>, Failure> {
-    let orders = store::orders_past_deadline(client).await?;
-    let unclear = store::orders_unclear_at_gateway(client).await?;
-    let timers = store::timers_past_due(client).await?;
-    let findings = [
-        (
-            orders,
-            "orders",
-            "are pending although their deadline passed at least a minute ago",
-            "start worker and sweep; if they run, their logs name the orders that they cannot settle",
-        ),
-        (
-            unclear,
-            "orders at a gateway",
-            "are pending ten minutes after their deadline, because their gateway has not reported the state of the payment",
-            "`overdue parked list` shows the orders that were parked; the worker's log has the reason why the others wait",
-        ),
-        (
-            timers,
-            "timers",
-            "are armed although they were due at least a minute ago",
-            "start worker and sweep; if they run, their logs name the timers that they cannot fire",
-        ),
-    ];
-    Ok(counted(findings).collect())
+    let mut findings = Vec::new();
+    let problem = "are pending although their deadline passed at least a minute ago";
+    let advice = "start worker and sweep; if they run, their logs name the orders that they cannot settle";
+    findings.extend(counted("orders", store::orders_past_deadline(client).await?, problem, advice));
+    let problem =
+        "are pending ten minutes after their deadline, because their gateway has not reported the state of the payment";
+    let advice =
+        "`overdue parked list` shows the orders that were parked; the worker's log has the reason why the others wait";
+    findings.extend(counted("orders at a gateway", store::orders_unclear_at_gateway(client).await?, problem, advice));
+    let problem = "are armed although they were due at least a minute ago";
+    let advice = "start worker and sweep; if they run, their logs name the timers that they cannot fire";
+    findings.extend(counted("timers", store::timers_past_due(client).await?, problem, advice));
+    Ok(findings)
 }
 
 async fn stuck_refunds(client: &Client) -> Result<Vec<Finding>, Failure> {
-    let waiting = store::refunds_waiting(client).await?;
-    let blocked = store::refunds_needing_person(client).await?;
-    let findings = [
-        (
-            waiting,
-            "refunds",
-            "have waited for an hour or more for their gateway to accept them",
-            "`overdue refunds list --state requested` shows the reasons; after a day each needs an operator",
-        ),
-        (blocked, "refunds", "need an operator", "`overdue refunds list --state needs_person` shows the reasons"),
-    ];
-    Ok(counted(findings).collect())
+    let problem = "have waited for an hour or more for their gateway to accept them";
+    let advice = "`overdue refunds list --state requested` shows the reasons; after a day each needs an operator";
+    let waiting = counted("refunds", store::refunds_waiting(client).await?, problem, advice);
+    let advice = "`overdue refunds list --state needs_person` shows the reasons";
+    let blocked = counted("refunds", store::refunds_needing_person(client).await?, "need an operator", advice);
+    Ok(waiting.into_iter().chain(blocked).collect())
 }
 
-/// Returns a finding for each count above zero. The tuples have count, object, problem and advice.
-fn counted<const N: usize>(
-    findings: [(i64, &'static str, &'static str, &'static str); N],
-) -> impl Iterator<Item = Finding> {
-    let is_found = |(count, ..): &(i64, _, _, _)| *count > 0;
-    let finding = |(count, object, problem, advice)| Finding::new(object, format!("{count} {problem}"), advice);
-    findings.into_iter().filter(is_found).map(finding)
+/// Returns a finding if the count is above zero.
+fn counted(object: &str, count: i64, problem: &str, advice: &str) -> Option<Finding> {
+    (count > 0).then(|| Finding::new(object, format!("{count} {problem}"), advice))
 }
 
 async fn stopped_endpoints(client: &Client) -> Result<Vec<Finding>, Failure> {
@@ -273,7 +247,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_book_that_cannot_be_swept_is_a_finding_and_so_is_a_missing_sweep() {
+    async fn a_store_that_cannot_be_swept_is_a_finding_and_so_is_a_missing_sweep() {
         let problem = async |has_pages, is_led| {
             sweep(&EmptyStore { has_pages }, is_led).await.unwrap().map(|finding| finding.problem)
         };

@@ -3,14 +3,12 @@
 use std::time::Instant;
 
 use database::{DatabaseError, Purpose, SchemaError, SessionProperties};
-use store::{Flaw, SlowLookup};
+use finding::Finding;
 use time::OffsetDateTime;
 
 use super::clock::compare_clocks;
-use super::contents::{LocalSettings, examine_contents};
-use super::finding::Finding;
+use super::contents::{LocalSettings, escaped, examine_contents};
 use crate::failure::Failure;
-use crate::output::escape;
 use crate::servers;
 use crate::settings::DatabaseSettings;
 
@@ -49,15 +47,12 @@ pub(super) async fn examine(
             Ok(_) => {
                 let unfit = store::unfit_columns(&client).await?;
                 if unfit.is_empty() {
-                    examine_own_tables(settings, findings).await?;
+                    let settling = servers::client(settings, 1, Purpose::Settle)?;
+                    findings.extend(store::slow_lookups(&settling).await?);
+                    findings.extend(store::view_findings(&settling).await?.into_iter().map(escaped));
                 }
-                for column in unfit {
-                    findings.push(Finding::new(
-                        "columns",
-                        column,
-                        "change the column, or the view that replaces its table",
-                    ));
-                }
+                let advice = "change the column, or the view that replaces its table";
+                findings.extend(unfit.into_iter().map(|column| Finding::new("columns", column, advice)));
                 examine_contents(&mut connection, &client, local, findings).await?;
             }
             Err(SchemaError::Database(error)) => return Err(error.into()),
@@ -66,35 +61,16 @@ pub(super) async fn examine(
                 findings.push(Finding::new("schema", error.to_string(), advice));
             }
         }
-        Ok(now)
+        Ok::<_, Failure>(now)
     };
     match examined.await {
         Ok(now) => Ok(Some(now)),
         Err(failure) => {
-            let failure: Failure = failure;
             let advice = "log in as a user with the role overdue_operator, which may read everything that is checked; if the connection was lost, run the check again";
             findings.push(Finding::new("database", failure.to_string(), advice));
             Ok(None)
         }
     }
-}
-
-async fn examine_own_tables(settings: &DatabaseSettings, findings: &mut Vec<Finding>) -> Result<(), Failure> {
-    let settling = servers::client(settings, 1, Purpose::Settle)?;
-    for slow in store::slow_lookups(&settling).await? {
-        let problem = slow_lookup(&slow);
-        findings.push(Finding::new(slow.column, problem, slow.advice));
-    }
-    for Flaw { object, problem, advice } in store::view_flaws(&settling).await? {
-        findings.push(Finding::new(object, escape(&problem), advice));
-    }
-    Ok(())
-}
-
-/// Describes a query that no index supports.
-pub(crate) fn slow_lookup(SlowLookup { table, rows, .. }: &SlowLookup) -> String {
-    let rows = rows.map_or_else(String::new, |rows| format!(", about {rows} rows"));
-    format!("is queried without an index: each query reads all of {table}{rows}")
 }
 
 /// Compares the servers that the two drivers have reached, which must be the same.

@@ -3,7 +3,6 @@
 mod clock;
 mod contents;
 mod database;
-mod finding;
 mod notes;
 mod shop;
 
@@ -11,14 +10,11 @@ use std::time::Instant;
 
 use ::database::Purpose;
 use broker::RefusedEvents;
+use finding::{Diagnosis, Finding};
 use futures_util::FutureExt;
-use serde::Serialize;
-use store::Flaw;
 use time::OffsetDateTime;
 
 use self::contents::LocalSettings;
-pub(crate) use self::database::slow_lookup;
-use self::finding::Finding;
 use crate::failure::Failure;
 use crate::gateways::gateways;
 use crate::order_location::OrderLocation;
@@ -64,16 +60,6 @@ pub(crate) struct Scope {
     pub(crate) retention: RetentionSettings,
 }
 
-/// Result of an examination.
-#[derive(Debug, Default, Serialize)]
-pub(crate) struct Report {
-    findings: Vec<Finding>,
-    /// Facts about the servers that are worth knowing, but are no faults.
-    notes: Vec<Finding>,
-    /// Checks that were impossible, with the reason.
-    unchecked: Vec<String>,
-}
-
 impl Scope {
     /// Returns the deployment as a process with these settings knows it.
     pub(crate) fn of(settings: &RoleSettings, lanes: &LaneSettings, management: &ManagementSettings) -> Self {
@@ -84,18 +70,10 @@ impl Scope {
     }
 }
 
-impl Report {
-    /// Returns the faults, shortened for people.
-    pub(crate) fn into_flaws(self) -> Vec<Flaw> {
-        let flaw = |Finding { object, problem, advice }| Flaw { object, problem, advice };
-        Finding::summarize(&self.findings).into_iter().map(flaw).collect()
-    }
-}
-
 /// Examines the whole deployment. A server that cannot be reached is a finding. The broker is skipped if its URL is not
 /// set and `needs_broker` is false.
-pub(crate) async fn examine(scope: &Scope, needs_broker: bool) -> Result<Report, Failure> {
-    let mut report = Report::default();
+pub(crate) async fn examine(scope: &Scope, needs_broker: bool) -> Result<Diagnosis, Failure> {
+    let mut report = Diagnosis::default();
     let entries = gateways(&scope.gateways)?.entries();
     let orders = OrderLocation::of(&scope.shop)?;
     let local = LocalSettings {
@@ -134,8 +112,8 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
         for finding in Finding::summarize(&report.findings) {
             print(format_args!("- {}: {}\n  -> {}", finding.object, finding.problem, finding.advice));
         }
-        for Finding { object, problem, advice } in &report.notes {
-            print_to_stderr(format_args!("note: {object}: {problem}; {advice}"));
+        for note in &report.notes {
+            print_to_stderr(format_args!("note: {note}"));
         }
         for unchecked in &report.unchecked {
             print_to_stderr(format_args!("not checked: {unchecked}"));
@@ -157,7 +135,7 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
 async fn examine_broker(
     scope: &Scope,
     clock: Option<(OffsetDateTime, Instant)>,
-    report: &mut Report,
+    report: &mut Diagnosis,
 ) -> Result<(), Failure> {
     let management = scope.management.management()?;
     let broker = match servers::broker(&scope.broker, "doctor").await {
@@ -180,12 +158,11 @@ async fn examine_broker(
     }
     let now = clock.map(|(clock, at)| clock + at.elapsed());
     let verification = broker::diagnose(&topology, &broker, management.as_ref(), now).await?;
-    report.findings.extend(verification.findings.into_iter().map(Finding::from));
-    report.notes.extend(verification.notes.into_iter().map(Finding::from));
+    report.findings.extend(verification.findings);
+    report.notes.extend(verification.notes);
     report.unchecked.extend(verification.unchecked);
     let refused = refused_events(&scope.database).await.unwrap_or_default();
-    let findings = broker::diagnose_events(&broker, management.as_ref(), &refused).await?;
-    report.findings.extend(findings.into_iter().map(Finding::from));
+    report.findings.extend(broker::diagnose_events(&broker, management.as_ref(), &refused).await?);
     Ok(())
 }
 

@@ -1,9 +1,9 @@
 //! Facts about a deployment that its operator should know, and that are no faults.
 
 use database::Client;
+use finding::Finding;
 use store::{LatePaymentRule, Mode};
 
-use super::finding::Finding;
 use crate::settings::{LatePaymentSettings, RetentionSettings};
 
 /// Number of settled orders from which their retention is mentioned.

@@ -2,11 +2,10 @@
 
 use std::time::Instant;
 
+use finding::Finding;
 use mysql::{ShopDatabase, ShopFault};
 use order::LatePayments;
 use remote::{CallFault, Feature, ShopService};
-
-use super::finding::Finding;
 
 /// Maximum difference between the clocks of this machine and of the service. Deadlines count by the latter.
 const SKEW_MAX: time::Duration = time::Duration::seconds(5);
@@ -19,13 +18,7 @@ pub(super) async fn examine_database(database: &ShopDatabase) -> Vec<Finding> {
         database.examine().await
     };
     let error = match examined.await {
-        Ok(findings) => {
-            let finding = |found: mysql::Finding| {
-                let place = found.place.map(|place| format!("{place}: ")).unwrap_or_default();
-                Finding::new(object.clone(), format!("{place}{}", found.problem), found.advice)
-            };
-            return findings.into_iter().filter(|found| found.is_fault).map(finding).collect();
-        }
+        Ok(findings) => return findings,
         Err(error) => error,
     };
     let advice = match error.fault {
@@ -52,27 +45,19 @@ pub(super) async fn examine_service(service: &ShopService, reminds: bool, late_p
         }
     };
     let mut findings = Vec::new();
-    for (is_needed, feature, problem) in [
-        (reminds, Feature::Overdue, "lacks the feature `overdue`, so its orders get no reminders"),
-        (
-            late_payments == LatePayments::Accept,
-            Feature::Revive,
-            "lacks the feature `revive`, so late payments are refunded",
-        ),
-    ] {
-        if is_needed && !described.offers(feature) {
-            findings.push(Finding::new(&object, problem, "implement it as docs/order-service.md describes"));
-        }
+    let advice = "implement it as docs/order-service.md describes";
+    if reminds && !described.offers(Feature::Overdue) {
+        findings.push(Finding::new(&object, "lacks the feature `overdue`, so its orders get no reminders", advice));
+    }
+    if late_payments == LatePayments::Accept && !described.offers(Feature::Revive) {
+        findings.push(Finding::new(&object, "lacks the feature `revive`, so late payments are refunded", advice));
     }
     let skew = service.skew(&described);
     // The service read its clock at some moment during the call.
     if skew.abs() > SKEW_MAX + started.elapsed() {
         let problem = format!("has a clock that differs from this machine's by {} s", skew.whole_seconds());
-        findings.push(Finding::new(
-            object,
-            problem,
-            "synchronize both clocks by NTP, because deadlines are compared with the service's clock",
-        ));
+        let advice = "synchronize both clocks by NTP, because deadlines are compared with the service's clock";
+        findings.push(Finding::new(object, problem, advice));
     }
     findings
 }

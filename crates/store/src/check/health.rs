@@ -1,6 +1,7 @@
 //! Counts of what waits for too long, and missing indexes.
 
 use database::Client;
+use finding::Finding;
 
 use crate::StoreError;
 
@@ -59,7 +60,7 @@ pub async fn timers_past_due(client: &Client) -> Result<i64, StoreError> {
     Ok(client.query_value(past, &[]).await?)
 }
 
-/// Returns the number of refunds that need a person.
+/// Returns the number of refunds that need an operator.
 pub async fn refunds_needing_person(client: &Client) -> Result<i64, StoreError> {
     Ok(client.query_value("select count(*) from refunds where state = 'needs_person'", &[]).await?)
 }
@@ -71,29 +72,27 @@ pub async fn refunds_waiting(client: &Client) -> Result<i64, StoreError> {
     Ok(client.query_value(waiting, &[]).await?)
 }
 
-/// Returns the number of parked messages that wait for a person. The metrics need it every ten seconds, so it is
+/// Returns the number of parked messages that wait for an operator. The metrics need it every ten seconds, so it is
 /// counted by index, which the filters of [`ParkedTable::count`](crate::ParkedTable::count) prevent.
 pub async fn parked_messages(client: &Client) -> Result<i64, StoreError> {
     Ok(client.query_value("select count(*) from parked where state = 'held'", &[]).await?)
 }
 
-/// Returns missing and invalid indexes with the consequences.
-pub async fn missing_indexes(client: &Client) -> Result<Vec<(&'static str, &'static str)>, StoreError> {
-    let usable: Vec<String> = client.query_value("select coalesce(array_agg(c.relname::text), '{}') from pg_index i join pg_class c on c.oid = i.indexrelid
-         where i.indisvalid and i.indisready and c.relnamespace = (select relnamespace from pg_class where oid = 'outbox'::regclass)",
-        &[],
-    )
-    .await?;
+/// Finds missing and invalid indexes.
+pub async fn missing_indexes(client: &Client) -> Result<Vec<Finding>, StoreError> {
+    let usable = "select coalesce(array_agg(c.relname::text), '{}')
+         from pg_index i join pg_class c on c.oid = i.indexrelid
+         where i.indisvalid and i.indisready
+           and c.relnamespace = (select relnamespace from pg_class where oid = 'outbox'::regclass)";
+    let usable: Vec<String> = client.query_value(usable, &[]).await?;
     // Indexes of partitioned tables and of a shop's own tables have other names.
-    let own_orders: bool = client
-        .query_value(
-            "select coalesce((select relkind = 'r' from pg_class where oid = to_regclass('orders')), false)",
-            &[],
-        )
-        .await?;
-    let missing = |(index, _): &(&str, &str)| {
-        let elsewhere = index.starts_with("orders") && !own_orders;
-        !elsewhere && !usable.iter().any(|name| name == index)
+    let is_plain = "select coalesce((select relkind = 'r' from pg_class where oid = to_regclass('orders')), false)";
+    let is_plain: bool = client.query_value(is_plain, &[]).await?;
+    let is_missing =
+        |index: &str| (is_plain || !index.starts_with("orders")) && !usable.iter().any(|name| name == index);
+    let advice = "create it as migrations/ does (`create index concurrently`), or `reindex` it if it is invalid";
+    let finding = |(index, consequence)| {
+        Finding::new(format!("index {index}"), format!("is missing or invalid: {consequence}"), advice)
     };
-    Ok(INDEXES.into_iter().filter(missing).collect())
+    Ok(INDEXES.into_iter().filter(|(index, _)| is_missing(index)).map(finding).collect())
 }

@@ -4,35 +4,38 @@
 //! | file | finds |
 //! | --- | --- |
 //! | `audit` | orders, stock, payments and timers that break a rule |
-//! | `setup`, `rights` | faults in the setup of the database |
-//! | `view_flaws`, `slow_lookups` | faults in views over a shop's own tables |
+//! | `setup`, `rights`, `triggers`, `trial_close` | faults in the setup of the database |
+//! | `views`, `slow_lookups` | faults in views over a shop's own tables |
 //! | `health` | orders, timers and refunds that wait for too long, and missing indexes |
+//! | `held_orders` | orders that were overdue before Overdue first ran |
 //! | `clocks` | a difference between the clocks of the database and of this process |
-//! | `process_flaws`, `circuit_flaws` | processes, gateways and endpoints that fail |
+//! | `processes`, `circuits` | processes, gateways and endpoints that fail |
 
 mod audit;
-mod circuit_flaws;
+mod circuits;
 mod clocks;
 mod health;
-mod held_orders_flaw;
+mod held_orders;
 mod last_checks;
-mod process_flaws;
+mod processes;
 mod rights;
 mod setup;
 mod slow_lookups;
-mod view_flaws;
+mod trial_close;
+mod triggers;
+mod views;
 
 pub use self::audit::{Audit, Check, audit};
-pub use self::circuit_flaws::circuit_flaws;
+pub use self::circuits::circuit_findings;
 pub use self::clocks::clock_difference;
 pub use self::health::{
     missing_indexes, orders_past_deadline, orders_unclear_at_gateway, parked_messages, refunds_needing_person,
     refunds_waiting, timers_past_due,
 };
-pub use self::held_orders_flaw::held_orders_flaw;
+pub use self::held_orders::held_orders_finding;
 pub use self::last_checks::{CheckRow, Checks};
-pub use self::process_flaws::process_flaws;
-pub use self::rights::grant_roles;
-pub use self::setup::{Flaw, flaws, remote_order_flaws};
-pub use self::slow_lookups::{SlowLookup, slow_lookups};
-pub use self::view_flaws::view_flaws;
+pub use self::processes::process_findings;
+pub use self::rights::{grant_roles, remote_order_findings};
+pub use self::setup::setup_findings;
+pub use self::slow_lookups::slow_lookups;
+pub use self::views::view_findings;

@@ -2,24 +2,12 @@
 //! the check reads query plans.
 
 use database::{Client, ClientWrapper};
+use finding::Finding;
 use serde_json::Value;
 use tokio_postgres::SimpleQueryMessage;
 use tokio_postgres::error::SqlState;
 
 use crate::StoreError;
-
-/// Look-up that happens for every order and has no index.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SlowLookup {
-    /// Table or view of the look-up, with the column.
-    pub column: String,
-    /// Table that is read as a whole.
-    pub table: String,
-    /// Approximate number of its rows, or `None` if PostgreSQL has not counted them yet.
-    pub rows: Option<i64>,
-    /// Statement that creates the index, or the reason why PostgreSQL cannot create one.
-    pub advice: String,
-}
 
 /// Tables and columns of the look-ups by ID for each batch.
 const LOOKUPS: [(&str, &str); 6] = [
@@ -45,6 +33,7 @@ const OVERDUE_COLUMNS: [&str; 3] = ["status", "payment_deadline", "id"];
 struct Scan {
     /// Quoted name of the table with its schema.
     table: String,
+    /// Approximate number of its rows, or `None` if PostgreSQL has not counted them yet.
     rows: Option<i64>,
     alias: String,
     filter: String,
@@ -55,31 +44,26 @@ struct Scan {
 /// Returns the frequent look-ups without an index. `client` must have connections for settling
 /// ([`database::Purpose::Settle`]), on which PostgreSQL scans a whole table only if there is no other way, however
 /// small the table is.
-pub async fn slow_lookups(client: &Client) -> Result<Vec<SlowLookup>, StoreError> {
+pub async fn slow_lookups(client: &Client) -> Result<Vec<Finding>, StoreError> {
     let mut slow = Vec::new();
     for (relation, column) in LOOKUPS {
         let lookup = format!("select from {relation} where {column}{CONDITION}");
         if let Some(scan) = largest_scan(client, &lookup).await? {
             let expression = compared_expression(&scan.filter, &scan.alias).unwrap_or_else(|| column.to_owned());
-            slow.push(scan.without_index(client, format!("{relation}.{column}"), &[expression]).await?);
+            slow.push(scan.finding(client, format!("{relation}.{column}"), &[expression]).await?);
         }
     }
     if let Some(scan) = largest_scan(client, OVERDUE).await? {
         let columns = format!("select {} from orders", OVERDUE_COLUMNS.join(", "));
         let whole = largest_scan(client, &columns).await?.filter(|whole| whole.output.len() == OVERDUE_COLUMNS.len());
         let expressions = whole.map_or_else(|| OVERDUE_COLUMNS.map(str::to_owned).to_vec(), |whole| whole.output);
-        slow.push(scan.without_index(client, "orders.payment_deadline".to_owned(), &expressions).await?);
+        slow.push(scan.finding(client, "orders.payment_deadline".to_owned(), &expressions).await?);
     }
     Ok(slow)
 }
 
 impl Scan {
-    async fn without_index(
-        self,
-        client: &Client,
-        column: String,
-        expressions: &[String],
-    ) -> Result<SlowLookup, StoreError> {
+    async fn finding(self, client: &Client, column: String, expressions: &[String]) -> Result<Finding, StoreError> {
         let expressions: Vec<String> = expressions.iter().map(|expression| format!("({expression})")).collect();
         let (table, expressions) = (self.table, expressions.join(", "));
         let advice = match can_be_indexed(client, &table, &expressions).await? {
@@ -90,7 +74,8 @@ impl Scan {
                  `||`, `lpad` and `::text` in place of `concat`, `format` and `to_char`"
             ),
         };
-        Ok(SlowLookup { column, table, rows: self.rows, advice })
+        let rows = self.rows.map_or_else(String::new, |rows| format!(", about {rows} rows"));
+        Ok(Finding::new(column, format!("is queried without an index: each query reads all of {table}{rows}"), advice))
     }
 }
 

@@ -74,7 +74,7 @@ const FIRST_START_MAX: Duration = Duration::from_mins(10);
 
 /// Registers the location that this process has in its settings, unless one is registered. The shop's service is
 /// registered only if no order is pending in this database. If the location is the database, orders that are overdue
-/// already are held from then on ([`crate::held_orders_flaw()`]). Returns the conflict with the registered location, if
+/// already are held from then on ([`crate::held_orders_finding()`]). Returns the conflict with the registered location, if
 /// any.
 ///
 /// # Errors

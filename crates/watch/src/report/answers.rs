@@ -1,5 +1,6 @@
+use finding::Finding;
 use serde::Serialize;
-use store::{Comparison, Flaw, WatchPeriod};
+use store::{Comparison, WatchPeriod};
 use time::OffsetDateTime;
 
 use super::pending_orders::PendingOrders;
@@ -22,7 +23,7 @@ pub struct Report {
     /// Changes that closes would make. `None` if the watch has ended.
     pub stock: Option<StockSample>,
     /// Everything that speaks against switching over. Empty if the watch has ended.
-    pub obstacles: Vec<Flaw>,
+    pub obstacles: Vec<Finding>,
     /// Advice of the shop file on how to turn off the shop's own timeout.
     pub own_timeout: Option<String>,
 }

@@ -8,8 +8,9 @@ mod stock_sample;
 
 use std::time::Duration;
 
+use finding::Finding;
 use mysql::ShopDatabase;
-use store::{Flaw, Mode, StoreError, WatchPeriod};
+use store::{Mode, StoreError, WatchPeriod};
 use time::OffsetDateTime;
 
 pub use self::answers::Report;
@@ -49,13 +50,13 @@ pub async fn report(period: WatchPeriod, request: ReportRequest<'_>) -> Result<R
         Ok(pending) => report.pending = Some(pending),
         Err(error) => {
             let advice = "check that this command has the settings of the processes, and reaches the shop";
-            report.obstacles.push(Flaw::new("pending orders", format!("cannot be listed: {error}"), advice));
+            report.obstacles.push(Finding::new("pending orders", format!("cannot be listed: {error}"), advice));
         }
     }
     let has_pending = report.pending.as_ref().is_some_and(|pending| pending.in_shop > Some(0));
-    let (stock, flaws) = stock_sample::take(reader, tables, has_pending).await;
+    let (stock, findings) = stock_sample::take(reader, tables, has_pending).await;
     report.stock = Some(stock);
     let found = obstacles::find(&report);
-    report.obstacles.extend(found.into_iter().chain(flaws));
+    report.obstacles.extend(found.into_iter().chain(findings));
     Ok(report)
 }

@@ -1,6 +1,7 @@
 //! Facts of a report that speak against switching over.
 
-use store::{Comparison, Flaw, KnownTrades, OrderGroup};
+use finding::Finding;
+use store::{Comparison, KnownTrades, OrderGroup};
 
 use super::answers::Report;
 
@@ -11,46 +12,46 @@ const SLOW_S: f64 = 10.0;
 const PAID_ORDERS_MIN: i64 = 5;
 
 /// Returns the obstacles that the figures of a report show.
-pub(super) fn find(report: &Report) -> Vec<Flaw> {
+pub(super) fn find(report: &Report) -> Vec<Finding> {
     let mut found = of_search(report);
     found.extend(of_groups(&report.comparison));
     let Comparison { would_close, direct_delays, gateways, .. } = &report.comparison;
     if would_close.count == 0 {
         let advice = "let it watch longer. If the shop's own job always comes first, make that later than the deadline";
-        found.push(Flaw::new("the watch", "has not seen an order that it would close", advice));
+        found.push(Finding::new("the watch", "has not seen an order that it would close", advice));
     }
     if let Some(delays) = direct_delays.filter(|delays| delays.p99_s > SLOW_S) {
         let problem = format!("would be slow: one in a hundred comes {:.0} s or more after its deadline", delays.p99_s);
         let advice = "look for slow statements and outages in the log of the worker";
-        found.push(Flaw::new("closes", problem, advice));
+        found.push(Finding::new("closes", problem, advice));
     }
     let knows_none = |trades: &&KnownTrades| trades.paid_orders >= PAID_ORDERS_MIN && trades.known == 0;
     for KnownTrades { gateway, paid_orders, .. } in gateways.iter().filter(knows_none) {
         let problem = format!("has none of the trades of {paid_orders} paid orders, so paid orders could close");
         let advice = "compare the trade numbers and the merchant account with the gateway's back office";
-        found.push(Flaw::new(format!("payment gateway {gateway}"), problem, advice));
+        found.push(Finding::new(format!("payment gateway {gateway}"), problem, advice));
     }
     if let Some(problem) = &report.period.closing_problem {
         let advice = "grant the rights of docs/database-roles.sql, and make the views updatable (docs/own-tables.md)";
-        found.push(Flaw::new("the database user of the sweep", format!("cannot close orders: {problem}"), advice));
+        found.push(Finding::new("the database user of the sweep", format!("cannot close orders: {problem}"), advice));
     }
     found
 }
 
-fn of_search(report: &Report) -> Vec<Flaw> {
+fn of_search(report: &Report) -> Vec<Finding> {
     let advice = "start a process with the role sweep; if one runs, its log has the cause";
     match &report.pending {
         Some(pending) if pending.missed > 0 => {
-            vec![Flaw::new("overdue orders", format!("{} were not found by the watch", pending.missed), advice)]
+            vec![Finding::new("overdue orders", format!("{} were not found by the watch", pending.missed), advice)]
         }
         Some(pending) if pending.in_shop.is_some() && !report.period.is_listed => {
-            vec![Flaw::new("the watch", "has not listed all pending orders yet", advice)]
+            vec![Finding::new("the watch", "has not listed all pending orders yet", advice)]
         }
         _ => Vec::new(),
     }
 }
 
-fn of_groups(comparison: &Comparison) -> Vec<Flaw> {
+fn of_groups(comparison: &Comparison) -> Vec<Finding> {
     let groups = [
         (
             &comparison.paid_afterwards,
@@ -74,14 +75,14 @@ fn of_groups(comparison: &Comparison) -> Vec<Flaw> {
             "start worker and sweep; if they run, their logs name the orders that they cannot settle",
         ),
     ];
-    let flaw = |(group, problem, advice): (&OrderGroup, &str, &str)| {
+    let finding = |(group, problem, advice): (&OrderGroup, &str, &str)| {
         let example = group.orders.first().map(|order| match &order.problem {
             Some(problem) => format!(" (order {}: {problem})", order.id),
             None => format!(" (such as order {})", order.id),
         });
-        Flaw::new("orders", format!("{} {problem}{}", group.count, example.unwrap_or_default()), advice)
+        Finding::new("orders", format!("{} {problem}{}", group.count, example.unwrap_or_default()), advice)
     };
-    groups.into_iter().filter(|(group, ..)| group.count > 0).map(flaw).collect()
+    groups.into_iter().filter(|(group, ..)| group.count > 0).map(finding).collect()
 }
 
 #[cfg(test)]

@@ -1,7 +1,8 @@
 use database::Client;
-use mysql::{Finding, RowChange, RowChangeKind, ShopDatabase};
+use finding::Finding;
+use mysql::{RowChange, RowChangeKind, ShopDatabase};
 use serde::Serialize;
-use store::{Flaw, SampledItem, StoreError};
+use store::{SampledItem, StoreError};
 
 use crate::OrderReader;
 
@@ -40,7 +41,7 @@ pub(super) async fn take(
     reader: &OrderReader,
     tables: Option<&ShopDatabase>,
     has_pending: bool,
-) -> (StockSample, Vec<Flaw>) {
+) -> (StockSample, Vec<Finding>) {
     let taken = match tables {
         Some(tables) if has_pending => of_shop_tables(reader.client(), tables).await,
         None if reader.is_local() => of_postgres(reader.client(), has_pending).await.map_err(|error| error.to_string()),
@@ -49,19 +50,19 @@ pub(super) async fn take(
     };
     taken.unwrap_or_else(|error| {
         let advice = "run this command as a user who may read the items and the stock";
-        (StockSample::Failed, vec![Flaw::new("stock", format!("cannot be sampled: {error}"), advice)])
+        (StockSample::Failed, vec![Finding::new("stock", format!("cannot be sampled: {error}"), advice)])
     })
 }
 
-async fn of_postgres(client: &Client, has_pending: bool) -> Result<(StockSample, Vec<Flaw>), StoreError> {
-    let (mut changes, mut flaws) = (Vec::new(), Vec::new());
+async fn of_postgres(client: &Client, has_pending: bool) -> Result<(StockSample, Vec<Finding>), StoreError> {
+    let (mut changes, mut findings) = (Vec::new(), Vec::new());
     let items = store::stock_sample(client, ORDERS_MAX).await?;
     if items.is_empty() && !has_pending {
-        return Ok((StockSample::NoOrders, flaws));
+        return Ok((StockSample::NoOrders, findings));
     }
     if items.is_empty() && store::has_reserved_stock_without_items(client).await? {
         let problem = "is reserved, but no pending order has items, so closes would return none";
-        flaws.push(Flaw::new("stock", problem, "fill order_items, or correct its view (docs/own-tables.md)"));
+        findings.push(Finding::new("stock", problem, "fill order_items, or correct its view (docs/own-tables.md)"));
     }
     for SampledItem { order, sku, quantity, stock, problem } in items {
         let (available, reserved) = match stock {
@@ -75,28 +76,24 @@ async fn of_postgres(client: &Client, has_pending: bool) -> Result<(StockSample,
             changes.push(SampledChange { order, row, column, change });
         }
         let advice = "have the shop reserve the items of each pending order, or correct the views (docs/own-tables.md)";
-        flaws.extend(problem.map(|problem| Flaw::new(format!("SKU {sku} of order {order}"), problem, advice)));
+        findings.extend(problem.map(|problem| Finding::new(format!("SKU {sku} of order {order}"), problem, advice)));
     }
-    flaws.dedup_by(|one, other| one.problem == other.problem);
-    Ok((StockSample::Changes(changes), flaws))
+    findings.dedup_by(|one, other| one.problem == other.problem);
+    Ok((StockSample::Changes(changes), findings))
 }
 
 /// Closes some orders as `overdue shop check` does, in transactions that are rolled back.
-async fn of_shop_tables(client: &Client, tables: &ShopDatabase) -> Result<(StockSample, Vec<Flaw>), String> {
+async fn of_shop_tables(client: &Client, tables: &ShopDatabase) -> Result<(StockSample, Vec<Finding>), String> {
     let gateways = store::registered_gateways(client).await.map_err(|error| error.to_string())?;
     let gateways: Vec<String> = gateways.into_iter().map(|gateway| gateway.name).collect();
-    let report = tables.try_closes(&gateways).await.map_err(|error| error.to_string())?;
+    let report = tables.check(&[], &gateways).await.map_err(|error| error.to_string())?;
     let mut changes = Vec::new();
     for trial in report.trials.iter().filter(|trial| !trial.is_payment) {
         let order = trial.ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
         changes.extend(trial.changes.iter().flat_map(|row| changes_of_row(&order, row)));
     }
-    let flaw = |Finding { place, problem, advice, .. }| {
-        let place: String = Option::map_or_else(place, String::new, |place| format!("{place}: "));
-        Flaw::new(format!("the shop's database at {}", tables.address()), format!("{place}{problem}"), advice)
-    };
-    let flaws = report.findings.into_iter().filter(|finding| finding.is_fault).map(flaw).collect();
-    Ok((if changes.is_empty() { StockSample::Failed } else { StockSample::Changes(changes) }, flaws))
+    let findings = report.faults().cloned().collect();
+    Ok((if changes.is_empty() { StockSample::Failed } else { StockSample::Changes(changes) }, findings))
 }
 
 fn changes_of_row(order: &str, RowChange { table, key, kind, columns }: &RowChange) -> Vec<SampledChange> {

@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use comfy_table::{Table, presets};
 use console::{duration, number};
+use finding::Finding;
 use order::Deadline;
-use store::{Comparison, Delays, Flaw, KnownTrades, OrderGroup, WatchedOrder};
+use store::{Comparison, Delays, KnownTrades, OrderGroup, WatchedOrder};
 use time::OffsetDateTime;
 use watch::{PendingOrders, Report, StockSample};
 
@@ -42,7 +43,9 @@ pub(crate) fn lines(report: &Report) -> Vec<String> {
         true => "\nnothing speaks against switching over".to_owned(),
         false => "\nthese findings speak against switching over:".to_owned(),
     });
-    let finding = |flaw: &Flaw| format!("- {}: {}\n  -> {}", escape(&flaw.object), escape(&flaw.problem), flaw.advice);
+    let finding = |finding: &Finding| {
+        format!("- {}: {}\n  -> {}", escape(&finding.object), escape(&finding.problem), finding.advice)
+    };
     lines.extend(report.obstacles.iter().map(finding));
     lines
 }

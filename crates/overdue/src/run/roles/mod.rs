@@ -20,7 +20,7 @@ use store::{Mode, Reminders};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::{AbortOnDropHandle, TaskTracker};
 
-use self::own_tables::warn_of_flaws;
+use self::own_tables::warn_of_findings;
 use super::background_task::BackgroundTask;
 use super::context::{Context, Served};
 use super::heartbeat::{HeartbeatSource, HeartbeatWriter};
@@ -75,7 +75,7 @@ impl Roles {
         let vitals = servers::client(&settings.database, VITAL_CONNECTIONS, Purpose::Shop)?;
         tasks.spawn_fallible(mode::follow(vitals.clone(), context.mode(), shutdown.clone()));
         if context.settles() {
-            tasks.spawn(warn_of_flaws(servers::client(&settings.database, 1, Purpose::Settle)?));
+            tasks.spawn(warn_of_findings(servers::client(&settings.database, 1, Purpose::Settle)?));
             tasks.spawn(accounts::follow(vitals.clone(), context.gateways.clone(), shutdown.clone()));
             tasks.spawn_fallible(late_payments::follow(vitals.clone(), settings.late_payments, shutdown.clone()));
         }

@@ -1,22 +1,16 @@
 use database::Client;
+use finding::Finding;
 
-use crate::doctor::slow_lookup;
-
-/// Logs missing indexes and flaws of views, which slow the roles down or stop them. A shop that brings its own
+/// Logs missing indexes and faults of views, which slow the roles down or stop them. A shop that brings its own
 /// tables sees them on the first day this way.
-pub(super) async fn warn_of_flaws(client: Client) {
+pub(super) async fn warn_of_findings(client: Client) {
+    let warn = |Finding { object, problem, advice }| tracing::warn!(advice, "{object} {problem}");
     match store::slow_lookups(&client).await {
-        Ok(slow) => {
-            for lookup in slow {
-                tracing::warn!(advice = lookup.advice, "{} {}", lookup.column, slow_lookup(&lookup));
-            }
-        }
+        Ok(findings) => findings.into_iter().for_each(warn),
         Err(error) => tracing::warn!(%error, "cannot check whether indexes are missing"),
     }
-    match store::view_flaws(&client).await {
-        Ok(flaws) => {
-            flaws.iter().for_each(|flaw| tracing::warn!(advice = flaw.advice, "{} {}", flaw.object, flaw.problem))
-        }
+    match store::view_findings(&client).await {
+        Ok(findings) => findings.into_iter().for_each(warn),
         Err(error) => tracing::warn!(%error, "cannot check the views"),
     }
 }

@@ -1,9 +1,10 @@
 use database::Client;
+use finding::Finding;
 
-use crate::{Flaw, OrderLocation, StoreError, registered_order_location};
+use crate::{OrderLocation, StoreError, registered_order_location};
 
-/// Returns a flaw with the number of held orders and what to do about them, or `None` if there are none.
-pub async fn held_orders_flaw(client: &Client) -> Result<Option<Flaw>, StoreError> {
+/// Returns a finding with the number of held orders and what to do about them, or `None` if there are none.
+pub async fn held_orders_finding(client: &Client) -> Result<Option<Finding>, StoreError> {
     let held = "select coalesce((
                     select case when isfinite(held_before) then (
                         select count(*) from orders
@@ -15,12 +16,12 @@ pub async fn held_orders_flaw(client: &Client) -> Result<Option<Flaw>, StoreErro
     let advice = "run `overdue order close-old --with-stock` if their stock is reserved here, or `overdue order close-old --without-stock` if it \
                   is not, as after an import; customers are notified of each close. Cancel the orders that must not be closed";
     if count > 0 && registered_order_location(client).await? == Some(OrderLocation::Database) {
-        return Ok(Some(Flaw::new("orders", problem(count), advice)));
+        return Ok(Some(Finding::new("orders", problem(count), advice)));
     }
     let in_shop = "select coalesce((select old_orders from order_book where old_before is not null), 0)";
     let count = count + client.query_value::<i64>(in_shop, &[]).await?;
     let advice = "cancel those that must not be closed, then run `overdue order close-old`";
-    Ok((count > 0).then(|| Flaw::new("orders of the shop", problem(count), advice)))
+    Ok((count > 0).then(|| Finding::new("orders of the shop", problem(count), advice)))
 }
 
 fn problem(count: i64) -> String {

@@ -1,26 +1,46 @@
-use serde::Serialize;
+//! The result of every check of a deployment: `overdue doctor`, `overdue topology verify`, `overdue shop check` and the
+//! report of a watch. Begin with [`Finding`].
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+/// A fault with advice, or a note of the same form.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Finding {
+    /// Part of the deployment that is concerned, such as a queue, a table or a process.
+    pub object: String,
+    /// Description of the fault, which continues a sentence that begins with the object.
+    pub problem: String,
+    /// Action that ends the fault.
+    pub advice: String,
+}
+
+/// Result of `overdue doctor`, as it is printed, and stored for the console.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct Diagnosis {
+    /// Faults.
+    pub findings: Vec<Finding>,
+    /// Facts about the servers that are worth knowing, but are no faults.
+    #[serde(default)]
+    pub notes: Vec<Finding>,
+    /// Checks that were impossible, with the reason.
+    #[serde(default)]
+    pub unchecked: Vec<String>,
+}
 
 /// Maximum number of objects with the same fault that are listed one by one.
 const NAMED_MAX: usize = 3;
 
-/// A fault of the deployment.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub(super) struct Finding {
-    /// Part of the deployment that has the fault.
-    pub(super) object: String,
-    /// Description of the fault, which continues a sentence that begins with the object.
-    pub(super) problem: String,
-    /// Action that ends the fault.
-    pub(super) advice: String,
-}
-
 impl Finding {
-    pub(super) fn new(object: impl Into<String>, problem: impl Into<String>, advice: impl Into<String>) -> Self {
+    /// Creates a finding.
+    pub fn new(object: impl Into<String>, problem: impl Into<String>, advice: impl Into<String>) -> Self {
         Self { object: object.into(), problem: problem.into(), advice: advice.into() }
     }
 
-    /// Shortens a list for people: if many objects have the same fault, only the first one is named.
-    pub(super) fn summarize(findings: &[Self]) -> Vec<Self> {
+    /// Shortens a list for operators: if many objects have the same fault, only the first one is named.
+    #[must_use]
+    pub fn summarize(findings: &[Self]) -> Vec<Self> {
         let mut groups: Vec<Vec<&Self>> = Vec::new();
         for finding in findings {
             let has_same_fault =
@@ -41,10 +61,9 @@ impl Finding {
     }
 }
 
-impl From<broker::Finding> for Finding {
-    fn from(finding: broker::Finding) -> Self {
-        let broker::Finding { object, problem, advice } = finding;
-        Self { object, problem, advice }
+impl fmt::Display for Finding {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}; {}", self.object, self.problem, self.advice)
     }
 }
 

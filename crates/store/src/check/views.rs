@@ -2,10 +2,11 @@
 //! misspelled or all unknown.
 
 use database::{Client, ClientWrapper};
+use finding::Finding;
 use order::OrderStatus;
 use tokio_postgres::error::SqlState;
 
-use crate::{Flaw, StoreError};
+use crate::StoreError;
 
 /// Begins the transaction of a check. The time limit is short, because there may be no index for the query.
 const BEGIN: &str = "begin read only; set local statement_timeout = '2s'";
@@ -36,15 +37,15 @@ const STATUSES: &str = "with recursive found (status) as (
     )
     select status from found where status is not null limit 50";
 
-/// Returns flaws of the views `orders` and `inventory`. The rows of tables with a primary key are not checked.
-pub async fn view_flaws(client: &Client) -> Result<Vec<Flaw>, StoreError> {
-    let mut flaws = Vec::new();
+/// Returns findings of the views `orders` and `inventory`. The rows of tables with a primary key are not checked.
+pub async fn view_findings(client: &Client) -> Result<Vec<Finding>, StoreError> {
+    let mut findings = Vec::new();
     for (view, column) in WRITTEN_COLUMNS {
         if is_read_only(client, view, column).await? {
             let advice = "show a plain column of one table, or give the view an `instead of update` trigger, as in \
                           docs/own-tables.md#other-names-of-statuses";
             let problem = "cannot be updated through the view, so closing or paying an order fails";
-            flaws.push(Flaw::new(format!("{view}.{column}"), problem, advice));
+            findings.push(Finding::new(format!("{view}.{column}"), problem, advice));
         }
     }
     if !has_key(client, "orders", "id").await? {
@@ -52,9 +53,9 @@ pub async fn view_flaws(client: &Client) -> Result<Vec<Flaw>, StoreError> {
             let problem = format!("is not unique: there is more than one order {id:?}, and none of them is closed");
             let advice = "make the view return a unique ID, such as `store || '-' || number`, the same in order_items and in what \
                           you publish, with an index on that expression; docs/own-tables.md has an example";
-            flaws.push(Flaw::new("orders.id", problem, advice));
+            findings.push(Finding::new("orders.id", problem, advice));
         }
-        flaws.extend(status_flaw(&texts(client, STATUSES).await?));
+        findings.extend(status_finding(&texts(client, STATUSES).await?));
     }
     if !has_key(client, "inventory", "sku_id").await?
         && let Some(sku) = texts(client, DUPLICATE_SKU).await?.first()
@@ -62,26 +63,22 @@ pub async fn view_flaws(client: &Client) -> Result<Vec<Flaw>, StoreError> {
         let problem = format!("is not unique: there is more than one row for {sku:?}, and no order with it is closed");
         let advice = "make the view return one row per SKU: of one warehouse, or with the warehouse in the SKU (`warehouse || '/' || sku`), the \
                       same in order_items";
-        flaws.push(Flaw::new("inventory.sku_id", problem, advice));
+        findings.push(Finding::new("inventory.sku_id", problem, advice));
     }
-    Ok(flaws)
+    Ok(findings)
 }
 
-fn status_flaw(statuses: &[String]) -> Option<Flaw> {
-    let flaw = |problem, advice: &str| Some(Flaw::new("orders.status", problem, advice));
+fn status_finding(statuses: &[String]) -> Option<Finding> {
     let is_misspelled =
         |status: &&String| status.parse::<OrderStatus>().is_err() && OrderStatus::like(status).is_some();
     let advice = "write pending, paid, cancelled and closed exactly like this, or translate them as in docs/own-tables.md#other-names-of-statuses";
+    let finding = |problem| Finding::new("orders.status", problem, advice);
     if let Some(status) = statuses.iter().find(is_misspelled) {
-        return flaw(format!("is {status:?} for some orders: they are never closed"), advice);
+        return Some(finding(format!("is {status:?} for some orders: they are never closed")));
     }
     let are_all_unknown = !statuses.is_empty() && statuses.iter().all(|status| status.parse::<OrderStatus>().is_err());
     let found = || statuses.iter().take(5).map(|status| format!("{status:?}")).collect::<Vec<_>>().join(", ");
-    if are_all_unknown {
-        flaw(format!("has no known status, only {}: no order is ever closed", found()), advice)
-    } else {
-        None
-    }
+    are_all_unknown.then(|| finding(format!("has no known status, only {}: no order is ever closed", found())))
 }
 
 /// Returns true if PostgreSQL cannot update this column of a view. The update is only prepared, which needs no right.
@@ -122,10 +119,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn misspelled_statuses_are_flaws_and_further_statuses_are_not() {
+    fn misspelled_statuses_are_findings_and_further_statuses_are_not() {
         let problem = |statuses: &[&str]| {
             let statuses: Vec<String> = statuses.iter().map(|status| (*status).to_owned()).collect();
-            status_flaw(&statuses).map(|flaw| flaw.problem)
+            status_finding(&statuses).map(|finding| finding.problem)
         };
         assert_eq!(problem(&["closed", "paid", "pending", "shipped"]), None);
         assert_eq!(problem(&[]), None);

@@ -3,49 +3,48 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::{Flaw, ProcessRow};
+use finding::Finding;
 
-/// Returns a flaw for each needed role without a running process, for each silent process, for each process that drops
+use crate::ProcessRow;
+
+/// Returns a finding for each needed role without a running process, for each silent process, for each process that drops
 /// log lines, and for different versions. The sweep's leader is checked by its lock ([`crate::has_sweep_leader()`]).
 #[must_use]
-pub fn process_flaws(processes: &[ProcessRow], needs_webhooks: bool) -> Vec<Flaw> {
+pub fn process_findings(processes: &[ProcessRow], needs_webhooks: bool) -> Vec<Finding> {
     let needed: &[&str] = if needs_webhooks { &["relay", "worker", "webhooks"] } else { &["relay", "worker"] };
-    let mut flaws = Vec::new();
+    let mut findings = Vec::new();
     let alive: Vec<&ProcessRow> = processes.iter().filter(|process| !process.is_silent()).collect();
     if alive.is_empty() {
         let advice = "start `overdue run`; without a process no order is closed";
-        flaws.push(Flaw::new("processes", "none is running", advice));
+        findings.push(Finding::new("processes", "none is running", advice));
     }
     for role in needed.iter().filter(|role| !alive.is_empty() && !processes.iter().any(|process| process.serves(role)))
     {
         let advice = format!("start one: `overdue run --only {role}`");
-        flaws.push(Flaw::new(format!("role {role}"), "no process runs it", advice));
+        findings.push(Finding::new(format!("role {role}"), "no process runs it", advice));
     }
     let versions: BTreeSet<&str> = alive.iter().map(|process| process.heartbeat.version.as_str()).collect();
     if versions.len() > 1 {
         let versions: Vec<&str> = versions.into_iter().collect();
         let advice = "finish the upgrade or undo it: restart the processes of the other version";
         let problem = format!("run in different versions: {}", versions.join(", "));
-        flaws.push(Flaw::new("processes", problem, advice));
+        findings.push(Finding::new("processes", problem, advice));
     }
-    for (process, lines) in
-        alive.iter().filter_map(|process| Some((process, process.heartbeat.counters.get("log_lines_dropped")?)))
-    {
-        if *lines > 0 {
-            let problem =
-                format!("has dropped {lines} lines of its log, because its standard error is not read fast enough");
-            let advice =
-                "check that the program that collects the logs runs and reaches its server, then restart the process";
-            flaws.push(Flaw::new(name(process), problem, advice));
-        }
+    for process in &alive {
+        let Some(lines @ 1..) = process.heartbeat.counters.get("log_lines_dropped") else { continue };
+        let problem =
+            format!("has dropped {lines} lines of its log, because its standard error is not read fast enough");
+        let advice =
+            "check that the program that collects the logs runs and reaches its server, then restart the process";
+        findings.push(Finding::new(name(process), problem, advice));
     }
     for process in processes.iter().filter(|process| process.is_silent() && !is_replaced(process, &alive)) {
         let (roles, silent) = (process.heartbeat.roles.join(", "), rough(process.silent_for));
         let problem = format!("has sent no heartbeat for {silent} ({roles})");
         let advice = "check that it runs and reaches the database; this finding ends an hour after its last heartbeat";
-        flaws.push(Flaw::new(name(process), problem, advice));
+        findings.push(Finding::new(name(process), problem, advice));
     }
-    flaws
+    findings
 }
 
 /// Returns true if a process that was started later on the same machine has the same roles.
@@ -103,20 +102,20 @@ pub(crate) mod tests {
     }
 
     fn problems(processes: &[ProcessRow], needs_webhooks: bool) -> Vec<String> {
-        let flaws = process_flaws(processes, needs_webhooks).into_iter();
-        flaws.map(|flaw| format!("{}: {}", flaw.object, flaw.problem)).collect()
+        let findings = process_findings(processes, needs_webhooks).into_iter();
+        findings.map(|finding| format!("{}: {}", finding.object, finding.problem)).collect()
     }
 
     const ALL: [&str; 3] = ["relay", "worker", "sweep"];
 
     #[test]
-    fn one_version_with_every_role_has_no_flaw() {
+    fn one_version_with_every_role_has_no_finding() {
         assert_eq!(problems(&[process(1, &ALL, "1", 14)], false), [""; 0]);
         assert_eq!(problems(&[process(1, &["relay"], "1", 0), process(2, &["worker"], "1", 0)], false), [""; 0]);
     }
 
     #[test]
-    fn missing_roles_different_versions_and_silent_processes_are_flaws() {
+    fn missing_roles_different_versions_and_silent_processes_are_findings() {
         assert_eq!(problems(&[], true), ["processes: none is running"]);
         assert_eq!(problems(&[process(1, &["worker"], "1", 0)], false), ["role relay: no process runs it"]);
         assert_eq!(problems(&[process(1, &ALL, "1", 0)], true), ["role webhooks: no process runs it"]);

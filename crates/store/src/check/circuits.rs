@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use finding::Finding;
 use time::OffsetDateTime;
 
-use crate::{CircuitState, CircuitTarget, Flaw, ProcessRow};
+use crate::{CircuitState, CircuitTarget, ProcessRow};
 
 /// Maximum age of a failure that counts. A call that is waiting for an answer is repeated within ten minutes.
 const FAILURE_AGE_MAX: Duration = Duration::from_mins(15);
@@ -16,19 +17,19 @@ const FAILURES_MIN: u32 = 3;
 /// Circuit breaker with the time at which its process reported it.
 type Report<'a> = (OffsetDateTime, &'a CircuitState);
 
-/// Returns a flaw for each kind of call that fails at the moment, in whichever process.
+/// Returns a finding for each kind of call that fails at the moment, in whichever process.
 #[must_use]
-pub fn circuit_flaws(processes: &[ProcessRow]) -> Vec<Flaw> {
+pub fn circuit_findings(processes: &[ProcessRow]) -> Vec<Finding> {
     let mut calls: BTreeMap<(CircuitTarget, &str, &str), Vec<Report<'_>>> = BTreeMap::new();
     for process in processes.iter().filter(|process| !process.is_silent()) {
         for circuit in &process.heartbeat.circuits {
             calls.entry((circuit.target, &circuit.name, &circuit.call)).or_default().push((process.seen_at, circuit));
         }
     }
-    calls.into_iter().filter_map(|((target, name, call), circuits)| flaw(target, name, call, &circuits)).collect()
+    calls.into_iter().filter_map(|((target, name, call), circuits)| finding(target, name, call, &circuits)).collect()
 }
 
-fn flaw(target: CircuitTarget, name: &str, call: &str, circuits: &[Report<'_>]) -> Option<Flaw> {
+fn finding(target: CircuitTarget, name: &str, call: &str, circuits: &[Report<'_>]) -> Option<Finding> {
     // Another process may have received an answer since the failure.
     let answered_at = circuits.iter().filter_map(|(_, circuit)| circuit.answered_at).max();
     let is_failing = |(now, circuit): &&Report<'_>| {
@@ -54,12 +55,12 @@ fn flaw(target: CircuitTarget, name: &str, call: &str, circuits: &[Report<'_>]) 
             let advice = format!(
                 "check that it can be reached, and correct the setting that it rejects; if it limits requests, reduce `OVERDUE_GATEWAY_CALLS_PER_SECOND_MAX`; {waits} until it answers"
             );
-            Flaw::new(format!("payment gateway {name}"), problem, advice)
+            Finding::new(format!("payment gateway {name}"), problem, advice)
         }
         CircuitTarget::Endpoint => {
             let advice = "find out from its log why it refuses the events; they wait until it answers 2xx. If it reads only JSON, as Express does, set \
                           `content_type = \"application/json\"`";
-            Flaw::new(format!("endpoint {name}"), format!("does not accept events: {fault}"), advice)
+            Finding::new(format!("endpoint {name}"), format!("does not accept events: {fault}"), advice)
         }
     })
 }
@@ -67,7 +68,7 @@ fn flaw(target: CircuitTarget, name: &str, call: &str, circuits: &[Report<'_>]) 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::check::process_flaws::tests::process;
+    use crate::check::processes::tests::process;
 
     fn at(second: i64) -> OffsetDateTime {
         process(1, &[], "1", 0).seen_at + time::Duration::seconds(second)
@@ -96,7 +97,7 @@ mod tests {
             process.heartbeat.circuits = vec![circuit.clone()];
             process
         };
-        circuit_flaws(&circuits.iter().map(process).collect::<Vec<_>>()).len()
+        circuit_findings(&circuits.iter().map(process).collect::<Vec<_>>()).len()
     }
 
     #[test]
