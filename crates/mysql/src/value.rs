@@ -1,8 +1,10 @@
 //! Values that statements read from the shop's tables and pass on to other statements, with their types.
 
 use std::cmp::Ordering;
-use std::fmt::{self, Write as _};
+use std::fmt::{self};
 
+use data_encoding::HEXLOWER;
+use order::OrderId;
 use sqlx::mysql::{MySqlArguments, MySqlRow, MySqlValueRef};
 use sqlx::{Arguments as _, Column as _, Decode, Error, MySql, Row as _, TypeInfo as _, ValueRef as _};
 use time::{Date, OffsetDateTime, PrimitiveDateTime};
@@ -45,6 +47,11 @@ impl Row {
     /// Returns the value at this position.
     pub(crate) fn at(&self, position: usize) -> &Value {
         self.0.get(position).map_or(&Value::Null, |(_, value)| value)
+    }
+
+    /// Returns the ID of an order in the first column, if it is valid.
+    pub(crate) fn order_id(&self) -> Option<OrderId> {
+        OrderId::new(&self.at(0).to_string()).ok()
     }
 }
 
@@ -116,13 +123,7 @@ impl Value {
     /// Returns the value as a part of a statement. Texts are written as their bytes, so that no character of them can end the
     /// literal.
     pub(crate) fn literal(&self) -> String {
-        let bytes = |charset: &str, bytes: &[u8]| {
-            let mut text = format!("{charset} x'");
-            for byte in bytes {
-                let _ = write!(text, "{byte:02x}");
-            }
-            text + "'"
-        };
+        let bytes = |charset: &str, bytes: &[u8]| format!("{charset} x'{}'", HEXLOWER.encode(bytes));
         match self {
             Self::Null => "null".to_owned(),
             // With parentheses, `a -:n` is no comment for a negative number.
@@ -191,7 +192,7 @@ impl fmt::Display for Value {
             Self::Unsigned(number) => number.fmt(f),
             Self::Float(number) => number.fmt(f),
             Self::Decimal(text) | Self::Text(text) => f.write_str(text),
-            Self::Bytes(bytes) => bytes.iter().try_for_each(|byte| write!(f, "{byte:02x}")),
+            Self::Bytes(bytes) => f.write_str(&HEXLOWER.encode(bytes)),
             Self::Date(date) => date.fmt(f),
             Self::DateTime(time) => {
                 write!(f, "{} {}", time.date(), time.time().replace_nanosecond(0).unwrap_or(time.time()))

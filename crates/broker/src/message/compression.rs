@@ -8,19 +8,10 @@ use super::decode_error::{BODY_BYTES_MAX, DecodeError};
 use super::headers::{COMPRESSION_HEADER, text};
 
 /// Compressions that other publishers use, and that are not supported.
+#[rustfmt::skip]
 const UNSUPPORTED: [&str; 12] = [
-    "application/x-bz2",
-    "application/x-brotli",
-    "application/x-lzma",
-    "application/zstd",
-    "br",
-    "brotli",
-    "bzip2",
-    "compress",
-    "lz4",
-    "snappy",
-    "xz",
-    "zstd",
+    "application/x-bz2", "application/x-brotli", "application/x-lzma", "application/zstd", "br", "brotli", "bzip2",
+    "compress", "lz4", "snappy", "xz", "zstd",
 ];
 
 /// Returns the compression that a message's properties name, or a character set, which many clients write in its place.

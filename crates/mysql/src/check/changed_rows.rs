@@ -64,7 +64,7 @@ impl ChangedRows {
         values: &Values<'_>,
     ) -> Result<(), ShopError> {
         for table in statement.tables().into_iter().filter(|table| table.is_changed) {
-            let name = quoted_name(&table);
+            let name = table.quoted_name();
             let columns = self.columns(connection, &table).await?;
             let (keys, texts) = columns.selected(&table.alias);
             let selected = format!("{keys}{texts}");
@@ -96,7 +96,7 @@ impl ChangedRows {
             return Ok(());
         };
         let (keys, texts) = columns.selected(&table.alias);
-        let name = quoted_name(&table);
+        let name = table.quoted_name();
         let mut query = Query::new(&format!("select {keys}{texts} from {name} as `{}` where `{key}` >= ", table.alias));
         query.values(&[Value::Unsigned(first_id)]).text(&format!(" order by `{key}` limit {count}"));
         for row in query.rows(connection).await? {
@@ -155,7 +155,7 @@ impl ChangedRows {
 
     /// Returns the columns of a table, which are read once.
     async fn columns(&mut self, connection: &mut MySqlConnection, table: &TableUse) -> Result<Columns, ShopError> {
-        let name = quoted_name(table);
+        let name = table.quoted_name();
         if let Some(columns) = self.tables.get(&name) {
             return Ok(columns.clone());
         }
@@ -165,7 +165,7 @@ impl ChangedRows {
         query
             .values(&[table.database.clone().map_or(Value::Null, Value::Text)])
             .text(", database()) and table_name = ");
-        query.values(&[Value::Text(table.name.clone())]).text(" order by ordinal_position");
+        query.string(&table.name).text(" order by ordinal_position");
         let mut columns = Columns { texts: Vec::new(), key: Vec::new() };
         for row in query.rows(connection).await? {
             let (column, kind) = (row.at(0).to_string(), row.at(1).to_string().to_lowercase());
@@ -193,9 +193,4 @@ impl Columns {
         let texts = self.texts.iter().map(|(_, text)| format!(", {}", text.replace("{}", &alias)));
         (keys.join(", "), texts.collect())
     }
-}
-
-fn quoted_name(table: &TableUse) -> String {
-    let database = table.database.as_deref().map(|database| format!("{}.", quoted(database))).unwrap_or_default();
-    format!("{database}{}", quoted(&table.name))
 }

@@ -6,8 +6,8 @@ use sqlx::mysql::MySqlConnection;
 
 use super::examination::Check;
 use crate::connection::ShopError;
-use crate::statement::{Query, Statement, quoted};
-use crate::value::{Row, Value};
+use crate::statement::{Query, Statement, TableUse, quoted};
+use crate::value::Row;
 
 /// Table that a close changes, directly or through a view or a trigger.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -16,11 +16,17 @@ struct Table {
     name: String,
 }
 
+impl Table {
+    /// Returns a table that a statement names, in `database` unless it names another.
+    fn of(used: TableUse, database: &str) -> Self {
+        Self { database: used.database.unwrap_or_else(|| database.to_owned()), name: used.name }
+    }
+}
+
 impl Check<'_> {
     /// Reports tables that a close changes and that have no transactions.
-    pub(super) async fn examine_engines(&mut self, connection: &mut MySqlConnection) -> Result<(), ShopError> {
-        let database = Query::new("select database()").rows(connection).await?;
-        let database = database.first().map(|row| row.at(0).to_string()).unwrap_or_default();
+    pub(super) async fn examine_engines(&mut self) -> Result<(), ShopError> {
+        let database = Query::new("select database()").row(self.connection).await?.at(0).to_string();
         let changes = self.file.changes();
         let changes = changes.map(|change| (change.statement.line, changed_tables(&change.statement, &database)));
         let mut open: Vec<(usize, Table)> =
@@ -30,22 +36,20 @@ impl Check<'_> {
             if !seen.insert(table.clone()) {
                 continue;
             }
-            if let Some(engine) = unsafe_engine(connection, &table).await? {
+            if let Some(engine) = unsafe_engine(self.connection, &table).await? {
                 let name = format!("{}.{}", quoted(&table.database), quoted(&table.name));
                 let problem = format!("the table {} has the engine {engine}, which has no transactions", table.name);
                 let advice = format!("without them, a close can be left half done: alter table {name} engine = InnoDB");
-                self.fault(Some(line), problem, advice);
+                self.report.fault(Some(line), problem, advice);
             }
-            open.extend(behind(connection, &table).await?.into_iter().map(|table| (line, table)));
+            open.extend(behind(self.connection, &table).await?.into_iter().map(|table| (line, table)));
         }
         Ok(())
     }
 }
 
 fn changed_tables(statement: &Statement, database: &str) -> Vec<Table> {
-    let changed = statement.tables().into_iter().filter(|table| table.is_changed);
-    let table = |database: &str, name| Table { database: database.to_owned(), name };
-    changed.map(|used| table(used.database.as_deref().unwrap_or(database), used.name)).collect()
+    statement.tables().into_iter().filter(|used| used.is_changed).map(|used| Table::of(used, database)).collect()
 }
 
 /// Returns the engine of a table if it has no transactions.
@@ -63,13 +67,7 @@ async fn behind(connection: &mut MySqlConnection, table: &Table) -> Result<Vec<T
     let mut tables = Vec::new();
     for row in rows_about(connection, view, ["table_schema", "table_name"], table).await? {
         let Ok(definition) = Statement::parse(&row.at(0).to_string(), 0) else { continue };
-        let used = definition.tables().into_iter();
-        tables.extend(
-            used.map(|used| Table {
-                database: used.database.unwrap_or_else(|| table.database.clone()),
-                name: used.name,
-            }),
-        );
+        tables.extend(definition.tables().into_iter().map(|used| Table::of(used, &table.database)));
     }
     let triggers = "select action_statement from information_schema.triggers where true";
     for row in rows_about(connection, triggers, ["event_object_schema", "event_object_table"], table).await? {
@@ -92,6 +90,6 @@ async fn rows_about(
     table: &Table,
 ) -> Result<Vec<Row>, ShopError> {
     let mut query = Query::new(&format!("{select} and {} = ", columns[0]));
-    query.values(&[Value::Text(table.database.clone())]).text(&format!(" and {} = ", columns[1]));
-    Ok(query.values(&[Value::Text(table.name.clone())]).rows(connection).await?)
+    query.string(&table.database).text(&format!(" and {} = ", columns[1]));
+    Ok(query.string(&table.name).rows(connection).await?)
 }

@@ -14,7 +14,6 @@ mod trial;
 
 use finding::Finding;
 use order::OrderId;
-use sqlx::mysql::MySqlConnection;
 
 pub use self::changed_rows::{RowChange, RowChangeKind};
 use self::examination::Check;
@@ -28,44 +27,40 @@ impl ShopDatabase {
     /// Tests the file. `ids` names the orders that are closed; without any, due orders are chosen, or others that wait.
     /// `gateways` are those that Overdue can query.
     pub async fn check(&self, ids: &[OrderId], gateways: &[String]) -> Result<Report, ShopError> {
-        let mut check = self.new_check(gateways);
-        self.connections.call(async |connection| check.run(connection, ids).await).await?;
-        Ok(check.report)
+        self.connections.call(async |connection| Check::new(self, connection).run(ids, gateways).await).await
     }
 
     /// Returns the faults of the file's statements, without running them: columns, tables and rights may have changed.
     pub async fn examine(&self) -> Result<Vec<Finding>, ShopError> {
-        let mut check = self.new_check(&[]);
-        self.connections.call(async |connection| check.examine_statements(connection).await).await?;
-        Ok(check.report.faults().cloned().collect())
-    }
-
-    fn new_check<'a>(&'a self, gateways: &'a [String]) -> Check<'a> {
-        let (report, lines_with_rows) = Default::default();
-        Check { file: &self.file, address: self.address(), gateways, report, lines_with_rows }
+        let examining = self.connections.call(async |connection| {
+            let mut check = Check::new(self, connection);
+            check.examine_statements().await?;
+            Ok(check.report.faults().cloned().collect())
+        });
+        examining.await
     }
 }
 
 impl Check<'_> {
-    async fn run(&mut self, connection: &mut MySqlConnection, ids: &[OrderId]) -> Result<(), ShopError> {
-        let server = Server::read(connection).await?;
+    async fn run(mut self, ids: &[OrderId], gateways: &[String]) -> Result<Report, ShopError> {
+        let server = Server::read(self.connection).await?;
         self.report.server = server.version;
         if server.is_read_only {
-            self.fault(None, "the server is read-only, as a replica is", "name the primary server in the URL");
+            self.report.fault(None, "the server is read-only, as a replica is", "name the primary server in the URL");
         }
-        self.examine_statements(connection).await?;
-        self.examine_engines(connection).await?;
+        self.examine_statements().await?;
+        self.examine_engines().await?;
         if self.report.has_faults() {
-            return Ok(());
+            return Ok(self.report);
         }
-        let columns = Columns::read(connection, self.file).await?;
-        self.examine_newest(connection, &columns).await?;
-        let ChosenOrders { shown, others } = self.choose_orders(connection, &columns, ids).await?;
+        let columns = Columns::read(self.connection, self.file).await?;
+        self.examine_newest(columns, gateways).await?;
+        let ChosenOrders { shown, others } = self.choose_orders(columns, ids).await?;
         if let Some((id, _)) = shown.first() {
-            self.examine_queries(connection, &columns, id).await?;
+            self.examine_queries(columns, id).await?;
         }
         for (id, order) in shown {
-            self.try_close(connection, &columns, &id, &order).await?;
+            self.try_close(columns, &id, &order).await?;
         }
         if !self.report.trials.is_empty() {
             self.note_steps_without_rows();
@@ -75,10 +70,10 @@ impl Check<'_> {
             if self.report.has_faults() {
                 break;
             }
-            self.try_close(connection, &columns, &id, &order).await?;
+            self.try_close(columns, &id, &order).await?;
         }
         self.report.trials.truncate(trials_shown);
-        Ok(())
+        Ok(self.report)
     }
 
     /// Notes the statements that have found nothing, so that nobody takes a wrong one for a tested one.
@@ -87,13 +82,13 @@ impl Check<'_> {
             let advice = "correct it, or name an order that needs it: overdue shop check FILE ID";
             if let Some(rows) = step.rows.as_ref().filter(|rows| !self.lines_with_rows.contains(&rows.line)) {
                 let problem = "`rows` found nothing for the orders above, so this step did nothing";
-                self.note(Some(rows.line), problem, advice);
+                self.report.note(Some(rows.line), problem, advice);
                 continue;
             }
             for Change { statement, must_match } in &step.changes {
                 if !must_match && !self.lines_with_rows.contains(&statement.line) {
                     let problem = "the statement matched no row for the orders above, so it did nothing";
-                    self.note(Some(statement.line), problem, advice);
+                    self.report.note(Some(statement.line), problem, advice);
                 }
             }
         }

@@ -3,13 +3,12 @@
 use std::collections::{BTreeSet, HashMap};
 
 use order::{OrderId, OrderStatus};
-use sqlx::mysql::MySqlConnection;
 use time::Duration;
 
 use super::examination::Check;
 use crate::connection::ShopError;
 use crate::file::Orders;
-use crate::orders::{Columns, Snapshot, padded_ids, read};
+use crate::orders::{Columns, Schema, Snapshot, read};
 use crate::statement::{Query, quoted};
 use crate::value::Row;
 
@@ -26,43 +25,34 @@ const VALUES_MAX: usize = 10;
 type StateValues = (String, BTreeSet<String>);
 
 impl Check<'_> {
-    pub(super) async fn examine_newest(
-        &mut self,
-        connection: &mut MySqlConnection,
-        columns: &Columns,
-    ) -> Result<(), ShopError> {
-        let newest = self.newest_ids(connection, "", NEWEST).await?;
-        let snapshot = read(connection, self.file, columns, &newest).await?;
+    pub(super) async fn examine_newest(&mut self, columns: Columns, gateways: &[String]) -> Result<(), ShopError> {
+        let newest = self.newest_ids("", NEWEST).await?;
+        let snapshot = read(self.connection, Schema { file: self.file, columns }, &newest).await?;
         self.report.now = Some(snapshot.now);
-        self.examine_minutes(connection).await?;
-        self.describe_states(connection, columns, &snapshot).await?;
-        self.examine_gateways(&snapshot);
-        self.examine_times(connection, &snapshot).await
+        self.examine_minutes().await?;
+        self.describe_states(columns, &snapshot).await?;
+        self.examine_gateways(&snapshot, gateways);
+        self.examine_times(&snapshot).await
     }
 
-    /// Reports what the server has made of a text that is no number, such as a quoted one from JSON.
-    async fn examine_minutes(&mut self, connection: &mut MySqlConnection) -> Result<(), ShopError> {
+    /// Reports the warnings of the server about a text that is no number, such as a quoted one from JSON.
+    async fn examine_minutes(&mut self) -> Result<(), ShopError> {
         let Orders { minutes, table, .. } = &self.file.orders;
-        Query::new(&format!("select ({}\n) from {} limit 20", minutes.text, table.text)).rows(connection).await?;
+        Query::new(&format!("select ({}\n) from {} limit 20", minutes.text, table.text)).rows(self.connection).await?;
         // A prepared statement would forget the warnings of the one before.
-        let warnings = sqlx::raw_sql("show warnings").fetch_all(connection).await?;
+        let warnings = sqlx::raw_sql("show warnings").fetch_all(&mut *self.connection).await?;
         for warning in &warnings {
             let warning = Row::read(warning)?;
-            self.fault(Some(minutes.line), format!("`minutes`: {}", warning.at(2)), "return a number");
+            self.report.fault(Some(minutes.line), format!("`minutes`: {}", warning.at(2)), "return a number");
         }
         Ok(())
     }
 
     /// Notes how many orders wait, are paid, or have ended, so that wrong conditions catch the eye.
-    async fn describe_states(
-        &mut self,
-        connection: &mut MySqlConnection,
-        columns: &Columns,
-        snapshot: &Snapshot,
-    ) -> Result<(), ShopError> {
+    async fn describe_states(&mut self, columns: Columns, snapshot: &Snapshot) -> Result<(), ShopError> {
         let rows = snapshot.rows.iter().filter_map(|(id, row)| Some((id, row.as_ref().ok()?.status)));
         let statuses: HashMap<&OrderId, OrderStatus> = rows.collect();
-        let values = self.state_values(connection, columns, &statuses).await?;
+        let values = self.state_values(columns, &statuses).await?;
         let described = |status: OrderStatus, name: &str| {
             let count = statuses.values().filter(|other| **other == status).count();
             let values = values.get(&status).map(|values| format!(" ({})", listed(values))).unwrap_or_default();
@@ -76,36 +66,29 @@ impl Check<'_> {
             described(OrderStatus::Closed, "ended without a payment"),
         );
         let line = Some(self.file.orders.waiting.line);
-        self.note(line, problem, "if that is wrong, correct `waiting` or `paid`");
+        self.report.note(line, problem, "if that is wrong, correct `waiting` or `paid`");
         if let Some(several) = values.get(&OrderStatus::Pending).filter(|(_, values)| values.len() > 1) {
             let problem = format!("`waiting` matches orders with {} values: {}", several.1.len(), listed(several));
             let advice = "if one of them means an order that has ended, add a condition: such orders would close again, and their stock would return twice";
-            self.note(line, problem, advice);
+            self.report.note(line, problem, advice);
         }
         Ok(())
     }
 
-    /// Returns the column by which the shop tells the states, and its values in each.
+    /// Returns the column by which the shop distinguishes the states, and its values in each.
     async fn state_values(
-        &self,
-        connection: &mut MySqlConnection,
-        columns: &Columns,
+        &mut self,
+        columns: Columns,
         statuses: &HashMap<&OrderId, OrderStatus>,
     ) -> Result<HashMap<OrderStatus, StateValues>, ShopError> {
-        let ids = padded_ids(*columns, statuses.keys().copied());
+        let ids = columns.padded_ids(statuses.keys().copied());
         let (Some(column), false) = (self.file.state_column(), ids.is_empty()) else { return Ok(HashMap::new()) };
         let Orders { id, table, .. } = &self.file.orders;
-        let mut query = Query::new(&format!(
-            "select {}\n, {} from {} where {}\n in (",
-            id.text,
-            quoted(column),
-            table.text,
-            id.text
-        ));
+        let (id, table, state) = (&id.text, &table.text, quoted(column));
+        let mut query = Query::new(&format!("select {id}\n, {state} from {table} where {id}\n in ("));
         let mut found: HashMap<OrderStatus, BTreeSet<String>> = HashMap::new();
-        for row in query.values(&ids).text(")").rows(connection).await? {
-            let status = OrderId::new(&row.at(0).to_string()).ok().and_then(|id| statuses.get(&id));
-            if let Some(status) = status {
+        for row in query.values(&ids).text(")").rows(self.connection).await? {
+            if let Some(status) = row.order_id().and_then(|id| statuses.get(&id)) {
                 found.entry(*status).or_default().insert(row.at(1).to_string());
             }
         }
@@ -113,10 +96,10 @@ impl Check<'_> {
     }
 
     /// Reports gateways that this process cannot query. Orders with a payment there would stay open.
-    fn examine_gateways(&mut self, snapshot: &Snapshot) {
+    fn examine_gateways(&mut self, snapshot: &Snapshot, queried: &[String]) {
         let Some(trades) = &self.file.orders.trades else { return };
         let names: BTreeSet<&String> = snapshot.trades.iter().map(|(_, trade)| &trade.gateway).collect();
-        let (queried, unqueried) = (self.gateways, &self.file.orders.unqueried_gateways);
+        let unqueried = &self.file.orders.unqueried_gateways;
         for name in names.into_iter().filter(|name| !queried.contains(name) && !unqueried.contains(name)) {
             let (problem, cure) = match GATEWAYS.contains(&name.as_str()) {
                 true => {
@@ -127,19 +110,20 @@ impl Check<'_> {
             let problem = format!("orders have payments at the gateway {name:?}, {problem}: they stay open");
             let advice =
                 format!("{cure}; or let the shop's tables alone decide about them: unqueried_gateways = [{name:?}]");
-            self.fault(Some(trades.line), problem, advice);
+            self.report.fault(Some(trades.line), problem, advice);
         }
     }
 
     /// Compares the creation of the newest order with the database's time.
-    async fn examine_times(&mut self, connection: &mut MySqlConnection, snapshot: &Snapshot) -> Result<(), ShopError> {
+    async fn examine_times(&mut self, snapshot: &Snapshot) -> Result<(), ShopError> {
         let ages = snapshot.rows.values().flatten().map(|row| snapshot.now - row.created_at);
         // Time zones differ from each other by up to 26 hours.
         let Some(age) = ages.filter(|age| age.abs() < Duration::hours(26)).min() else { return Ok(()) };
         let line = self.file.time_zone_line;
         if age < -Duration::minutes(2) {
-            let offset = Query::new("select timestampdiff(minute, utc_timestamp(), now())").rows(connection).await?;
-            let offset = offset.first().and_then(|row| row.at(0).integer()).unwrap_or_default();
+            let offset =
+                Query::new("select timestampdiff(minute, utc_timestamp(), now())").row(self.connection).await?;
+            let offset = offset.at(0).integer().unwrap_or_default();
             let advice = match zone_name(offset - age.whole_minutes()) {
                 Some(zone) if line.is_none() => {
                     format!("write the time zone of the shop above `[orders]`, probably time_zone = \"{zone}\"")
@@ -147,10 +131,10 @@ impl Check<'_> {
                 Some(zone) => format!("`time_zone` is wrong: write that of the shop, probably \"{zone}\""),
                 None => "correct `created`, for example by `create_time - interval 8 hour`".to_owned(),
             };
-            self.fault(line, format!("the newest order was created {} in the future", hours(-age)), advice);
+            self.report.fault(line, format!("the newest order was created {} in the future", hours(-age)), advice);
         } else if age > Duration::hours(1) {
             let advice = "if there is a newer one, `time_zone` is wrong";
-            self.note(line, format!("the newest order is {} old", hours(age)), advice);
+            self.report.note(line, format!("the newest order is {} old", hours(age)), advice);
         }
         Ok(())
     }

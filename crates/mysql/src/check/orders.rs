@@ -1,11 +1,10 @@
 use std::collections::BTreeSet;
 
 use order::{OrderId, OrderStatus};
-use sqlx::mysql::MySqlConnection;
 
 use super::examination::Check;
 use crate::connection::ShopError;
-use crate::orders::{Columns, LoadedShopOrder, ShopDatabase, ShopOrder, read};
+use crate::orders::{Columns, LoadedShopOrder, Schema, ShopDatabase, ShopOrder, read};
 use crate::statement::Query;
 use crate::value::Row;
 
@@ -31,14 +30,9 @@ pub(super) struct ChosenOrders {
 
 impl Check<'_> {
     /// Chooses the orders that are closed on trial.
-    pub(super) async fn choose_orders(
-        &mut self,
-        connection: &mut MySqlConnection,
-        columns: &Columns,
-        ids: &[OrderId],
-    ) -> Result<ChosenOrders, ShopError> {
-        let candidates = if ids.is_empty() { self.waiting_ids(connection).await? } else { ids.to_vec() };
-        let snapshot = read(connection, self.file, columns, &candidates).await?;
+    pub(super) async fn choose_orders(&mut self, columns: Columns, ids: &[OrderId]) -> Result<ChosenOrders, ShopError> {
+        let candidates = if ids.is_empty() { self.waiting_ids().await? } else { ids.to_vec() };
+        let snapshot = read(self.connection, Schema { file: self.file, columns }, &candidates).await?;
         let mut found = snapshot.orders();
         let (mut chosen, mut seen) = (Vec::new(), BTreeSet::new());
         for id in candidates {
@@ -55,7 +49,7 @@ impl Check<'_> {
         if chosen.is_empty() && !self.report.has_faults() {
             let problem = "no order is waiting for payment, so no close could be tested";
             let advice = "place an order in the shop without paying it, and run the check again";
-            self.fault(Some(self.file.orders.waiting.line), problem, advice);
+            self.report.fault(Some(self.file.orders.waiting.line), problem, advice);
         }
         let mut others = Vec::new();
         if ids.is_empty() {
@@ -68,12 +62,12 @@ impl Check<'_> {
         Ok(ChosenOrders { shown: chosen, others })
     }
 
-    async fn waiting_ids(&mut self, connection: &mut MySqlConnection) -> Result<Vec<OrderId>, ShopError> {
+    async fn waiting_ids(&mut self) -> Result<Vec<OrderId>, ShopError> {
         let waiting = &self.file.orders.waiting;
-        match self.newest_ids(connection, &format!("where ({}\n)", waiting.text), WAITING_MAX).await {
+        match self.newest_ids(&format!("where ({}\n)", waiting.text), WAITING_MAX).await {
             Err(error) if error.is_timeout() => {
                 let problem = format!("the search for waiting orders takes too long: {error}");
-                self.fault(Some(waiting.line), problem, "name orders: overdue shop check FILE ID");
+                self.report.fault(Some(waiting.line), problem, "name orders: overdue shop check FILE ID");
                 Ok(Vec::new())
             }
             found => found,
@@ -92,31 +86,24 @@ impl Check<'_> {
             Some(LoadedShopOrder::Order(order)) => {
                 let is_paid = order.status == OrderStatus::Paid;
                 let met = if is_paid { "meets `paid`" } else { "meets neither `waiting` nor `paid`" };
-                (
-                    format!("order {id} is not waiting for payment: it {met}"),
-                    "name an order that is waiting for payment",
-                )
+                let advice = "name an order that is waiting for payment";
+                (format!("order {id} is not waiting for payment: it {met}"), advice)
             }
             None => (format!("there is no order {id}"), "compare `id` in the file"),
         };
         if is_named || self.report.findings.len() < FINDINGS_MAX {
-            self.fault(None, problem, advice);
+            self.report.fault(None, problem, advice);
         }
         None
     }
 
     /// Returns the IDs of the newest orders that meet a condition.
-    pub(super) async fn newest_ids(
-        &self,
-        connection: &mut MySqlConnection,
-        condition: &str,
-        orders_max: usize,
-    ) -> Result<Vec<OrderId>, ShopError> {
+    pub(super) async fn newest_ids(&mut self, condition: &str, orders_max: usize) -> Result<Vec<OrderId>, ShopError> {
         let orders = &self.file.orders;
         let (id, table) = (&orders.id.text, &orders.table.text);
         let query =
             Query::new(&format!("select {id}\n from {table}\n {condition} order by {id}\n desc limit {orders_max}"));
-        let rows = query.rows(connection).await?;
-        Ok(rows.iter().filter_map(|row: &Row| OrderId::new(&row.at(0).to_string()).ok()).collect())
+        let rows = query.rows(self.connection).await?;
+        Ok(rows.iter().filter_map(Row::order_id).collect())
     }
 }

@@ -1,3 +1,5 @@
+use std::fmt::Display;
+
 use finding::Finding;
 use order::OrderId;
 use time::OffsetDateTime;
@@ -17,6 +19,10 @@ pub struct Report {
     pub findings: Vec<(Severity, Finding)>,
     /// Orders that were closed in transactions that were rolled back.
     pub trials: Vec<Trial>,
+    /// Path of the file.
+    file: String,
+    /// Object of all findings.
+    database: String,
 }
 
 /// Severity of a finding.
@@ -42,6 +48,10 @@ pub struct Trial {
 }
 
 impl Report {
+    pub(super) fn new(file: &str, address: &str) -> Self {
+        Self { file: file.to_owned(), database: format!("the shop's database at {address}"), ..Self::default() }
+    }
+
     /// Returns the findings because of which the file cannot be used as it is.
     pub fn faults(&self) -> impl Iterator<Item = &Finding> {
         self.findings.iter().filter(|(severity, _)| *severity == Severity::Fault).map(|(_, finding)| finding)
@@ -49,5 +59,22 @@ impl Report {
 
     pub(super) fn has_faults(&self) -> bool {
         self.faults().next().is_some()
+    }
+
+    /// Adds a mistake on this line. The same mistake is added once.
+    pub(super) fn fault(&mut self, line: Option<usize>, problem: impl Display, advice: impl Into<String>) {
+        self.add(Severity::Fault, line, problem, advice.into());
+    }
+
+    pub(super) fn note(&mut self, line: Option<usize>, problem: impl Display, advice: impl Into<String>) {
+        self.add(Severity::Note, line, problem, advice.into());
+    }
+
+    fn add(&mut self, severity: Severity, line: Option<usize>, problem: impl Display, advice: String) {
+        let place = line.map(|line| format!("{}, line {line}: ", self.file)).unwrap_or_default();
+        let finding = (severity, Finding::new(&self.database, format!("{place}{problem}"), advice));
+        if !self.findings.contains(&finding) {
+            self.findings.push(finding);
+        }
     }
 }

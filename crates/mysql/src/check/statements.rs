@@ -1,6 +1,5 @@
 //! Examination of the statements of a file before any of them runs: columns, tables and rights.
 
-use sqlx::mysql::MySqlConnection;
 use sqlx::{AssertSqlSafe, Column as _, Executor as _, SqlSafeStr as _, Statement as _};
 
 use super::examination::Check;
@@ -12,13 +11,12 @@ use crate::value::Value;
 
 impl Check<'_> {
     /// Prepares each statement, so that the server reports columns and tables that do not exist, and missing rights.
-    pub(super) async fn examine_statements(&mut self, connection: &mut MySqlConnection) -> Result<(), ShopError> {
+    pub(super) async fn examine_statements(&mut self) -> Result<(), ShopError> {
         let (file, orders) = (self.file, &self.file.orders);
-        let mut missing = Grants::default();
         let all = Statement::parse(&format!("select 1 from {}", orders.table.text), orders.table.line);
         if let Ok(all) = all
-            && self.prepare(connection, "table", &all, &mut missing).await?.is_none()
-            && missing == Grants::default()
+            && self.prepare("table", &all).await?.is_none()
+            && self.missing == Grants::default()
         {
             return Ok(());
         }
@@ -34,40 +32,34 @@ impl Check<'_> {
         for (key, expression) in expressions {
             let text = format!("select ({}\n) from {}", expression.text, orders.table.text);
             if let Ok(statement) = Statement::parse(&text, expression.line) {
-                self.prepare(connection, key, &statement, &mut missing).await?;
+                self.prepare(key, &statement).await?;
             }
         }
-        self.prepare(connection, "id", &file.lock, &mut missing).await?;
+        self.prepare("id", &file.lock).await?;
         if let Some(trades) = &orders.trades {
-            let columns = self.prepare(connection, "trades", trades, &mut missing).await?;
+            let columns = self.prepare("trades", trades).await?;
             self.require(trades, &columns, &["order_id", "gateway", "trade_no"]);
         }
-        self.examine_settlement(connection, &file.close, &[], &mut missing).await?;
+        self.examine_settlement(&file.close, &[]).await?;
         if let PaymentRecord::Statements(payment) = &file.payment {
-            self.examine_settlement(connection, payment, &PAYMENT_PARAMETERS, &mut missing).await?;
+            self.examine_settlement(payment, &PAYMENT_PARAMETERS).await?;
         }
-        if missing != Grants::default() {
-            let user = Query::new("select current_user(), database()").rows(connection).await?;
-            let user = user.first().map(|row| (row.at(0).to_string(), row.at(1).to_string())).unwrap_or_default();
-            let problem = format!("the user {} lacks rights", user.0);
-            self.fault(None, problem, format!("grant them: {}", missing.statements(&user.1, &user.0)));
+        if self.missing != Grants::default() {
+            let row = Query::new("select current_user(), database()").row(self.connection).await?;
+            let (user, database) = (row.at(0).to_string(), row.at(1).to_string());
+            let advice = format!("grant them: {}", self.missing.statements(&database, &user));
+            self.report.fault(None, format!("the user {user} lacks rights"), advice);
         }
         Ok(())
     }
 
     /// Examines the statements that close orders, or record payments with these parameters.
-    async fn examine_settlement(
-        &mut self,
-        connection: &mut MySqlConnection,
-        settlement: &Settlement,
-        parameters: &[&str],
-        missing: &mut Grants,
-    ) -> Result<(), ShopError> {
-        self.prepare(connection, "set", &settlement.set.statement, missing).await?;
+    async fn examine_settlement(&mut self, settlement: &Settlement, parameters: &[&str]) -> Result<(), ShopError> {
+        self.prepare("set", &settlement.set.statement).await?;
         for step in &settlement.steps {
             let columns = match &step.rows {
                 Some(rows) => {
-                    let columns = self.prepare(connection, "rows", rows, missing).await?;
+                    let columns = self.prepare("rows", rows).await?;
                     self.require(rows, &columns, &["order_id"]);
                     columns
                 }
@@ -75,7 +67,7 @@ impl Check<'_> {
             };
             for change in &step.changes {
                 let key = if change.must_match { "must_change" } else { "may_change" };
-                self.prepare(connection, key, &change.statement, missing).await?;
+                self.prepare(key, &change.statement).await?;
                 let is_missing = |name: &&str| {
                     let name = name.to_lowercase();
                     !parameters.contains(&name.as_str())
@@ -83,7 +75,11 @@ impl Check<'_> {
                 };
                 if let Some(name) = change.statement.parameters().find(is_missing) {
                     let problem = format!("`{key}` uses `:{name}`, but `rows` returns no column of that name");
-                    self.fault(Some(change.statement.line), problem, format!("add it to `rows`: select … as {name}"));
+                    self.report.fault(
+                        Some(change.statement.line),
+                        problem,
+                        format!("add it to `rows`: select … as {name}"),
+                    );
                 }
             }
         }
@@ -91,25 +87,19 @@ impl Check<'_> {
     }
 
     /// Prepares a statement. Returns the names of its columns, or `None` if the server refuses the statement.
-    async fn prepare(
-        &mut self,
-        connection: &mut MySqlConnection,
-        key: &str,
-        statement: &Statement,
-        missing: &mut Grants,
-    ) -> Result<Option<Vec<String>>, ShopError> {
+    async fn prepare(&mut self, key: &str, statement: &Statement) -> Result<Option<Vec<String>>, ShopError> {
         let nulls = [Value::Null];
         let Ok(query) = statement.query(|_| Some(&nulls[..])) else { return Ok(None) };
-        let error = match connection.prepare(AssertSqlSafe(query.sql).into_sql_str()).await {
+        let error = match self.connection.prepare(AssertSqlSafe(query.sql).into_sql_str()).await {
             Ok(prepared) => {
                 return Ok(Some(prepared.columns().iter().map(|column| column.name().to_lowercase()).collect()));
             }
             Err(error) => ShopError::from(error),
         };
         if error.is_missing_right() {
-            missing.add(statement);
+            self.missing.add(statement);
         } else if error.code.is_some() {
-            self.fault(Some(statement.line), format!("`{key}`: {error}"), "correct the statement");
+            self.report.fault(Some(statement.line), format!("`{key}`: {error}"), "correct the statement");
         } else {
             return Err(error);
         }
@@ -120,7 +110,7 @@ impl Check<'_> {
         let Some(columns) = columns else { return };
         for name in names.iter().filter(|name| !columns.iter().any(|column| column == *name)) {
             let advice = format!("add such a column: select … as {name}");
-            self.fault(Some(query.line), format!("the query returns no column {name}"), advice);
+            self.report.fault(Some(query.line), format!("the query returns no column {name}"), advice);
         }
     }
 }

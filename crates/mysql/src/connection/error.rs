@@ -30,13 +30,16 @@ pub struct ShopError {
     pub(crate) blame: Blame,
 }
 
+/// Row that a statement could not change because another transaction holds it: the line of the statement, and the
+/// values in its condition.
+pub(crate) type HeldRow = (usize, Vec<String>);
+
 /// Cause of a failed close, as far as it is known.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Blame {
     /// Orders at fault. The others of the transaction may succeed without them.
     pub(crate) orders: Vec<OrderId>,
-    /// Row that another transaction holds: the line of the statement, and the values in its condition.
-    pub(crate) held_row: Option<(usize, Vec<String>)>,
+    pub(crate) held_row: Option<HeldRow>,
     /// True if the transaction begins again at once: it was not allowed to wait for that row, or a bulk update failed.
     pub(crate) is_conflict: bool,
     /// True if the connection failed during the commit, so that the transaction may have taken effect.
@@ -121,6 +124,12 @@ impl From<sqlx::Error> for ShopError {
     }
 }
 
+/// Errors about rights; databases, tables and columns that do not exist; syntax; time zones.
+const MISCONFIGURED: [u16; 22] = [
+    1044, 1045, 1046, 1049, 1051, 1052, 1054, 1064, 1093, 1109, 1142, 1143, 1146, 1193, 1227, 1231, 1267, 1298, 1305,
+    1370, 1665, 1698,
+];
+
 /// Returns the kind of an error (<https://mariadb.com/docs/server/reference/error-codes>).
 fn fault(code: u16) -> ShopFault {
     match code {
@@ -131,27 +140,7 @@ fn fault(code: u16) -> ShopFault {
         1020 | 1213 | 1412 | 1461 | 1615 | 3101 => ShopFault::Busy,
         // Lock wait timeout; the statement took too long.
         1205 | 1317 | 1969 | 3024 | 3572 => ShopFault::Slow,
-        // Rights; databases, tables and columns that do not exist; syntax; time zones.
-        1044..=1046
-        | 1049
-        | 1051
-        | 1052
-        | 1054
-        | 1064
-        | 1093
-        | 1109
-        | 1142
-        | 1143
-        | 1146
-        | 1193
-        | 1227
-        | 1231
-        | 1267
-        | 1298
-        | 1305
-        | 1370
-        | 1665
-        | 1698 => ShopFault::Misconfigured,
+        code if MISCONFIGURED.contains(&code) => ShopFault::Misconfigured,
         _ => ShopFault::Refused,
     }
 }

@@ -15,7 +15,7 @@ use sqlx::mysql::MySqlConnection;
 use sqlx::{ConnectOptions as _, Connection as _};
 use text::{Reloadable, Verdict};
 
-pub(crate) use self::error::Blame;
+pub(crate) use self::error::{Blame, HeldRow};
 pub use self::error::{ShopError, ShopFault};
 pub(crate) use self::session::Server;
 use self::session::Session;

@@ -1,7 +1,6 @@
 use sqlx::mysql::MySqlConnection;
 
 use crate::statement::Query;
-use crate::value::Value;
 
 /// Settings of each session.
 #[derive(Debug, Clone)]
@@ -63,7 +62,7 @@ impl Session {
             if server.is_mariadb() { "max_statement_time = 30" } else { "max_execution_time = 30000" };
         let mut set = Query::new("set ");
         if let Some(time_zone) = &self.time_zone {
-            set.text("time_zone = ").values(&[Value::Text(time_zone.clone())]).text(", ");
+            set.text("time_zone = ").string(time_zone).text(", ");
         }
         set.text(&format!(
             "autocommit = 1, innodb_lock_wait_timeout = {seconds}, lock_wait_timeout = {seconds}, wait_timeout = 30,

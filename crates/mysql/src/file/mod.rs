@@ -18,7 +18,7 @@ pub use self::parts::BadShopFile;
 pub(crate) use self::parts::{Change, Orders, Step};
 pub(crate) use self::settlement::{PAYMENT_PARAMETERS, PaymentRecord, Settlement};
 use self::source::Source;
-use crate::connection::ShopUrl;
+use crate::connection::{ShopError, ShopFault, ShopUrl};
 use crate::statement::{ORDERS, Statement, is_word, quoted};
 
 /// Description of a shop's orders, read from its file.
@@ -26,7 +26,7 @@ use crate::statement::{ORDERS, Statement, is_word, quoted};
 pub struct ShopFile {
     /// Path of the file, for messages.
     pub(crate) name: String,
-    /// URL of the database, unless it is set elsewhere.
+    /// URL of the database, unless a setting has it.
     pub(crate) url: Option<SecretString>,
     /// Time zone in which the shop writes its times. `None` means that of the server.
     pub(crate) time_zone: Option<String>,
@@ -127,12 +127,6 @@ impl ShopFile {
         }
     }
 
-    /// Returns the gateways about whose payments the shop's tables alone decide.
-    #[must_use]
-    pub fn unqueried_gateways(&self) -> &[String] {
-        &self.orders.unqueried_gateways
-    }
-
     /// Returns a column by which the state of an order can be seen: one that the close sets and `waiting` reads.
     pub(crate) fn state_column(&self) -> Option<&str> {
         self.close
@@ -156,6 +150,16 @@ impl ShopFile {
     /// Returns the place of a statement in the file, for messages.
     pub(crate) fn place(&self, line: usize) -> String {
         format!("{}, line {line}", self.name)
+    }
+
+    /// Returns an error about the statement on this line.
+    pub(crate) fn error(&self, line: usize, fault: ShopFault, text: String) -> ShopError {
+        ShopError::new(fault, text).within(&self.place(line))
+    }
+
+    /// Returns the server's error for the statement on this line.
+    pub(crate) fn server_error(&self, line: usize, error: sqlx::Error) -> ShopError {
+        ShopError::from(error).within(&self.place(line))
     }
 }
 

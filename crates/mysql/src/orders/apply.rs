@@ -3,14 +3,14 @@ use std::time::Instant;
 use order::OrderId;
 use sqlx::mysql::MySqlConnection;
 
-use super::columns::Columns;
-use super::held_rows::{HeldRows, blame, check_held_rows};
-use super::load::{of_orders, padded, rows_of};
+use super::columns::{Schema, padded};
+use super::held_rows::HeldRows;
+use super::load::{of_orders, rows_of};
 use super::prefetched_rows::PrefetchedRows;
 use super::row_locks::Locking;
-use super::values::{ORDER_ID, Values, sorted};
+use super::values::{ORDER_ID, RowUpdate, Values, sorted};
 use crate::connection::{ShopError, ShopFault};
-use crate::file::{Change, Settlement, ShopFile};
+use crate::file::{Change, Settlement};
 use crate::statement::Statement;
 use crate::value::{Row, Value};
 
@@ -53,18 +53,12 @@ pub(crate) trait ChangeRunner {
 
 /// Settlement that is applied to orders, with the values that it records.
 #[derive(Clone, Copy)]
-pub(crate) struct Deed<'a> {
+pub(crate) struct Settling<'a> {
     pub(crate) settlement: &'a Settlement,
     /// Values of the payment that is recorded.
     pub(crate) payment: Option<&'a Row>,
     /// Rows that were read before the transaction.
-    pub(super) prefetched: Option<&'a PrefetchedRows>,
-}
-
-impl<'a> Deed<'a> {
-    pub(crate) fn new(settlement: &'a Settlement, payment: Option<&'a Row>) -> Self {
-        Self { settlement, payment, prefetched: None }
-    }
+    pub(crate) prefetched: Option<&'a PrefetchedRows>,
 }
 
 /// Settles these orders, which the transaction has locked. The rows to change are read before the first change: some
@@ -72,17 +66,15 @@ impl<'a> Deed<'a> {
 /// runs for all rows before the next statement, because customers lock products after all of their SKUs, too.
 pub(crate) async fn apply(
     connection: &mut MySqlConnection,
-    file: &ShopFile,
-    columns: &Columns,
-    deed: Deed<'_>,
+    Schema { file, columns }: Schema<'_>,
+    Settling { settlement, payment, prefetched }: Settling<'_>,
     ids: &[OrderId],
     held_rows: &HeldRows,
     runner: &mut impl ChangeRunner,
 ) -> Result<(), ShopError> {
-    let Deed { settlement, payment, prefetched } = deed;
     let orders: Vec<Value> = ids.iter().filter_map(|id| columns.id(id)).collect();
     let padded = padded(orders.clone());
-    let mut rows_by_step = Vec::with_capacity(settlement.steps.len());
+    let mut steps = Vec::with_capacity(settlement.steps.len());
     for (position, step) in settlement.steps.iter().enumerate() {
         let known = prefetched.and_then(|rows| rows.of_step(position, ids));
         let mut rows = match (known, &step.rows) {
@@ -97,20 +89,20 @@ pub(crate) async fn apply(
         if let Some(payment) = payment {
             rows.iter_mut().for_each(|row| row.0.extend(payment.0.iter().cloned()));
         }
-        rows_by_step.push(rows);
+        steps.push((step, rows));
     }
     let now = Instant::now();
-    check_held_rows(connection, file, &settlement.steps, &rows_by_step, held_rows, now).await?;
-    runner.locking().lock_rows(connection, file, &settlement.steps, &rows_by_step, held_rows).await?;
+    held_rows.check(connection, file, &steps, now).await?;
+    runner.locking().lock_rows(connection, file, &steps, held_rows).await?;
     let matched = runner.run(connection, &settlement.set, &Values { orders: &padded, row: payment }).await?;
     let place = file.place(settlement.set.statement.line);
     check_all_matched(&place, matched, ids.len())?;
-    for (step, rows) in settlement.steps.iter().zip(&rows_by_step) {
+    for (step, rows) in &steps {
         for change in &step.changes {
             let sorted = sorted(rows, change);
             let changed = runner.run_all(connection, change, &padded, &sorted).await;
             changed.map_err(|(position, error)| match position {
-                Some(position) => blame(error, change, sorted[position], rows, held_rows, now),
+                Some(position) => held_rows.blame(error, RowUpdate { change, row: sorted[position], rows }, now),
                 None => error,
             })?;
         }

@@ -6,12 +6,12 @@ use sqlx::Connection as _;
 use sqlx::mysql::MySqlConnection;
 use time::OffsetDateTime;
 
-use super::apply::{Deed, apply};
+use super::apply::{Settling, apply};
 use super::bulk_updates::BulkUpdates;
-use super::columns::Columns;
+use super::columns::Schema;
 use super::database::{ShopDatabase, TRANSACTION_ORDERS_MAX};
 use super::groups::Group;
-use super::load::{padded_ids, read, rows_of};
+use super::load::{lock_orders, read};
 use super::prefetch::Prefetch;
 use super::prefetched_rows::PrefetchedRows;
 use super::row_locks::Locking;
@@ -19,7 +19,6 @@ use super::runner::Runner;
 use super::shop_order::LoadedShopOrder;
 use super::turns::Turns;
 use crate::connection::{Blame, ShopError, ShopFault};
-use crate::file::ShopFile;
 
 /// Result of closing an order.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -81,7 +80,7 @@ impl ShopDatabase {
                     time = at;
                     if !has_success && results.values().any(|result| *result == CloseResult::Closed) {
                         has_success = true;
-                        // What has failed before may have been the fault of the database.
+                        // The database may have been at fault for the earlier failures.
                         open.extend(failed.drain(..).map(|(part, _)| part));
                     }
                     continue;
@@ -132,7 +131,7 @@ impl ShopDatabase {
         let (time, closed) = loop {
             let turn = self.turns.next().await;
             let closing = self.connections.call(async |connection| {
-                let columns = self.columns.get_or_try_init(|| Columns::read(connection, &self.file)).await?;
+                let schema = self.schema(connection).await?;
                 let is_mariadb = self.connections.is_mariadb();
                 let locking = match conflicts {
                     CONFLICTS_MAX => Locking::InTurn,
@@ -144,7 +143,7 @@ impl ShopDatabase {
                 let runner = Runner { file: &self.file, locking, bulk_updates };
                 let has_turn = self.turns.next_shared(connection).await;
                 let mut transaction = connection.begin().await?;
-                let closed = match self.close_locked(&mut transaction, columns, part, prefetched, runner).await {
+                let closed = match self.close_locked(&mut transaction, schema, part, prefetched, runner).await {
                     Ok(closed) => {
                         transaction.commit().await.map_err(ShopError::of_commit)?;
                         Ok(closed)
@@ -192,20 +191,20 @@ impl ShopDatabase {
     async fn close_locked(
         &self,
         transaction: &mut MySqlConnection,
-        columns: &Columns,
+        schema: Schema<'_>,
         part: &Part<'_>,
         prefetched: Option<&PrefetchedRows>,
         mut runner: Runner<'_>,
     ) -> Result<((OffsetDateTime, Instant), Vec<OrderId>), ShopError> {
-        let (now, ready) = lock(transaction, &self.file, columns, part).await?;
+        let (now, ready) = lock(transaction, schema, part).await?;
         let time = (now, Instant::now());
         if !ready.is_empty() {
             let prefetched = match prefetched {
-                Some(rows) if rows.is_current(transaction, &self.file, columns, &ready).await? => Some(rows),
+                Some(rows) if rows.is_current(transaction, schema, &ready).await? => Some(rows),
                 _ => None,
             };
-            let deed = Deed { prefetched, ..Deed::new(&self.file.close, None) };
-            apply(transaction, &self.file, columns, deed, &ready, &self.held_rows, &mut runner).await?;
+            let settling = Settling { settlement: &self.file.close, payment: None, prefetched };
+            apply(transaction, schema, settling, &ready, &self.held_rows, &mut runner).await?;
         }
         Ok((time, ready))
     }
@@ -259,17 +258,14 @@ fn parts(orders: &[(OrderId, String)]) -> Vec<Part<'_>> {
 /// database.
 async fn lock(
     connection: &mut MySqlConnection,
-    file: &ShopFile,
-    columns: &Columns,
+    schema: Schema<'_>,
     part: &Part<'_>,
 ) -> Result<(OffsetDateTime, Vec<OrderId>), ShopError> {
     let mut ids = ids_of(part);
     ids.sort_unstable();
-    let values = padded_ids(*columns, &ids);
-    let place = file.place(file.orders.waiting.line);
-    rows_of(connection, &file.lock, &values, &place).await?;
+    lock_orders(connection, schema.file, &schema.columns.padded_ids(&ids)).await?;
     // From here on, the rows of the orders are locked.
-    let snapshot = read(connection, file, columns, &ids).await?;
+    let snapshot = read(connection, schema, &ids).await?;
     let orders = snapshot.orders();
     let is_unchanged = |id: &OrderId, revision: &str| match orders.get(id) {
         Some(LoadedShopOrder::Order(order)) => order.status == OrderStatus::Pending && order.revision == revision,

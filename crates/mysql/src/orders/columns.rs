@@ -8,6 +8,13 @@ use crate::file::ShopFile;
 use crate::statement::{Query, Statement};
 use crate::value::Value;
 
+/// A shop's tables: the file that describes them, and the types that the server has reported.
+#[derive(Clone, Copy)]
+pub(crate) struct Schema<'a> {
+    pub(crate) file: &'a ShopFile,
+    pub(crate) columns: Columns,
+}
+
 /// Types of the columns by which orders are found and deadlines are computed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Columns {
@@ -30,9 +37,8 @@ impl Columns {
     pub(crate) async fn read(connection: &mut MySqlConnection, file: &ShopFile) -> Result<Self, ShopError> {
         let orders = &file.orders;
         let sql = format!("select {}\n, {}\n from {}", orders.id.text, orders.created.text, orders.table.text);
-        let place = file.place(orders.table.line);
         let prepared = connection.prepare(AssertSqlSafe(sql).into_sql_str()).await;
-        let prepared = prepared.map_err(|error| ShopError::from(error).within(&place))?;
+        let prepared = prepared.map_err(|error| file.server_error(orders.table.line, error))?;
         let kind = |position: usize| prepared.columns()[position].type_info().name().to_owned();
         let (id, created) = (kind(0), kind(1));
         let has_numeric_ids = id.contains("INT") || id == "BOOLEAN";
@@ -40,14 +46,13 @@ impl Columns {
         let is_text = match id.contains("BINARY") {
             true => {
                 let charset = format!("select charset({}\n) from {} limit 1", orders.id.text, orders.table.text);
-                Query::new(&charset).rows(connection).await?.first().is_none_or(|row| row.at(0).to_string() != "binary")
+                Query::new(&charset).row(connection).await?.at(0).to_string() != "binary"
             }
             false => id.contains("CHAR") || id.contains("TEXT"),
         };
         if !has_numeric_ids && !is_text {
-            let place = file.place(orders.id.line);
-            let text = format!("{place}: the ID has the type {id}, but must be an integer or a text");
-            return Err(ShopError::new(ShopFault::Misconfigured, text));
+            let text = format!("the ID has the type {id}, but must be an integer or a text");
+            return Err(file.error(orders.id.line, ShopFault::Misconfigured, text));
         }
         Ok(Self {
             has_numeric_ids,
@@ -91,6 +96,11 @@ impl Columns {
         };
     }
 
+    /// Returns the values of these IDs as a list for `in (…)`.
+    pub(crate) fn padded_ids<'a>(self, ids: impl IntoIterator<Item = &'a OrderId>) -> Vec<Value> {
+        padded(ids.into_iter().filter_map(|id| self.id(id)).collect())
+    }
+
     /// Returns the value of an ID in its column, or `None` if no row can have it. As a text, `842317abc` would find the
     /// row 842317.
     pub(crate) fn id(self, id: &OrderId) -> Option<Value> {
@@ -103,4 +113,12 @@ impl Columns {
         };
         (number.to_string() == id.as_str()).then_some(number)
     }
+}
+
+/// Repeats the last value, so that lists have few lengths. The server keeps a prepared statement for each.
+pub(crate) fn padded(mut values: Vec<Value>) -> Vec<Value> {
+    if let Some(last) = values.last().cloned() {
+        values.resize(values.len().next_power_of_two(), last);
+    }
+    values
 }

@@ -2,11 +2,12 @@ use std::collections::HashMap;
 
 use order::OrderId;
 use sqlx::Connection as _;
+use sqlx::mysql::MySqlConnection;
 use time::OffsetDateTime;
 use tokio::sync::OnceCell;
 
 use super::bulk_updates::BulkUpdates;
-use super::columns::Columns;
+use super::columns::{Columns, Schema};
 use super::held_rows::HeldRows;
 use super::load::{now, read};
 use super::rows_ahead::RowsAhead;
@@ -22,7 +23,7 @@ pub struct ShopDatabase {
     address: String,
     database: String,
     pub(crate) connections: Connections,
-    pub(crate) columns: OnceCell<Columns>,
+    columns: OnceCell<Columns>,
     pub(super) bulk_updates: OnceCell<BulkUpdates>,
     pub(super) ranged_selects: OnceCell<RangedSelects>,
     pub(super) held_rows: HeldRows,
@@ -88,7 +89,7 @@ impl ShopDatabase {
     /// Returns the gateways about whose payments the shop's tables alone decide.
     #[must_use]
     pub fn unqueried_gateways(&self) -> &[String] {
-        self.file.unqueried_gateways()
+        &self.file.orders.unqueried_gateways
     }
 
     /// Returns the URL of the service that records payments which the shop has missed, if the file names one.
@@ -112,7 +113,7 @@ impl ShopDatabase {
                     let text = format!("{} is read-only: name the primary server", self.address);
                     return Err(ShopError::new(ShopFault::Unreachable, text));
                 }
-                self.columns.get_or_try_init(|| Columns::read(connection, &self.file)).await?;
+                self.schema(connection).await?;
                 now(connection).await
             })
             .await
@@ -126,15 +127,28 @@ impl ShopDatabase {
         &self,
         ids: &[OrderId],
     ) -> Result<(OffsetDateTime, HashMap<OrderId, LoadedShopOrder>), ShopError> {
-        self.connections
-            .call(async |connection| {
-                let columns = self.columns.get_or_try_init(|| Columns::read(connection, &self.file)).await?;
-                // Outside of a transaction, a proxy may ask a replica, which does not have the newest orders yet.
-                let mut transaction = connection.begin().await?;
-                let snapshot = read(&mut transaction, &self.file, columns, ids).await?;
-                transaction.commit().await?;
-                Ok((snapshot.now, snapshot.orders()))
-            })
-            .await
+        let snapshot = self.read_at_primary(async |transaction, schema| read(transaction, schema, ids).await).await?;
+        Ok((snapshot.now, snapshot.orders()))
+    }
+
+    /// Returns the schema. The types of the columns are read once.
+    pub(crate) async fn schema(&self, connection: &mut MySqlConnection) -> Result<Schema<'_>, ShopError> {
+        let columns = *self.columns.get_or_try_init(|| Columns::read(connection, &self.file)).await?;
+        Ok(Schema { file: &self.file, columns })
+    }
+
+    /// Reads in a transaction. Outside of one, a proxy may query a replica, which does not have the newest orders yet.
+    pub(crate) async fn read_at_primary<T>(
+        &self,
+        read: impl AsyncFnOnce(&mut MySqlConnection, Schema<'_>) -> Result<T, ShopError>,
+    ) -> Result<T, ShopError> {
+        let reading = self.connections.call(async |connection| {
+            let schema = self.schema(connection).await?;
+            let mut transaction = connection.begin().await?;
+            let result = read(&mut transaction, schema).await?;
+            transaction.commit().await?;
+            Ok(result)
+        });
+        reading.await
     }
 }

@@ -5,24 +5,20 @@ use std::time::{Duration, Instant};
 use order::OrderId;
 use sqlx::mysql::MySqlConnection;
 
-use super::values::{ORDER_ID, Values, sorted};
-use crate::connection::{Blame, ShopError, ShopFault};
-use crate::file::{Change, ShopFile, Step};
-use crate::value::{Row, Value};
-
-/// Row that a statement could not change because another transaction holds it: the line of the statement, and the values
-/// in its condition.
-pub(crate) type HeldRow = (usize, Vec<String>);
+use super::values::{ORDER_ID, RowUpdate, StepRows};
+use crate::connection::{Blame, HeldRow, ShopError, ShopFault};
+use crate::file::ShopFile;
+use crate::value::Row;
 
 /// Rows for which a close has waited in vain. Customers wait meanwhile for everything that the close has locked, so others
 /// do not wait for these rows at all for some time, and then before they lock anything else.
 #[derive(Debug, Default)]
 pub(crate) struct HeldRows(Mutex<HashMap<HeldRow, Instant>>);
 
-/// What is known about a row.
+/// State of a row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum RowState {
-    /// Nothing.
+    /// No close has waited for it in vain.
     Unknown,
     /// Another transaction holds it.
     Held,
@@ -50,10 +46,6 @@ impl HeldRows {
         self.rows().remove(row);
     }
 
-    fn is_empty(&self) -> bool {
-        self.rows().is_empty()
-    }
-
     fn state(&self, row: &HeldRow, now: Instant) -> RowState {
         let rows = self.rows();
         let count = |time: Duration| {
@@ -73,76 +65,55 @@ impl HeldRows {
     fn rows(&self) -> MutexGuard<'_, HashMap<HeldRow, Instant>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
 
-/// Fails if another transaction holds one of the rows that are known to have been held. This waits for the rows that are
-/// probably free again, while nothing else is locked but the orders.
-pub(super) async fn check_held_rows(
-    connection: &mut MySqlConnection,
-    file: &ShopFile,
-    steps: &[Step],
-    rows_by_step: &[Vec<Row>],
-    held_rows: &HeldRows,
-    now: Instant,
-) -> Result<(), ShopError> {
-    if held_rows.is_empty() {
-        return Ok(());
-    }
-    let mut seen = HashSet::new();
-    for (step, rows) in steps.iter().zip(rows_by_step) {
-        for change in &step.changes {
-            let place = file.place(change.statement.line);
-            for row in sorted(rows, change) {
-                let held = row_of(change, row);
-                let state = held_rows.state(&held, now);
-                if state == RowState::Unknown || !seen.insert(held.clone()) {
-                    continue;
-                }
-                if state == RowState::Held {
-                    let text = format!("{place}: another transaction holds the row");
-                    let error = blame(ShopError::new(ShopFault::Slow, text), change, row, rows, held_rows, now);
-                    return Err(ShopError { blame: Blame { held_row: None, ..error.blame }, ..error });
-                }
-                let values = Values { orders: &[], row: Some(row) };
-                if let Some(mut lock) = change.statement.rows_query("1", |name| values.get(name)) {
-                    let locked = lock.text(" for update").rows(connection).await;
-                    let locked = locked.map_err(|error| ShopError::from(error).within(&place));
-                    locked.map_err(|error| blame(error, change, row, rows, held_rows, now))?;
-                }
-                held_rows.remove(&held);
-            }
+    /// Fails if another transaction holds one of the rows that are known to have been held. This waits for the rows
+    /// that are probably free again, while nothing else is locked but the orders.
+    pub(super) async fn check(
+        &self,
+        connection: &mut MySqlConnection,
+        file: &ShopFile,
+        steps: &StepRows<'_>,
+        now: Instant,
+    ) -> Result<(), ShopError> {
+        if self.rows().is_empty() {
+            return Ok(());
         }
+        let mut seen = HashSet::new();
+        for update in RowUpdate::all(steps) {
+            let (held, line) = (update.target(), update.change.statement.line);
+            let state = self.state(&held, now);
+            if state == RowState::Unknown || !seen.insert(held.clone()) {
+                continue;
+            }
+            if state == RowState::Held {
+                let error = file.error(line, ShopFault::Slow, "another transaction holds the row".to_owned());
+                let error = self.blame(error, update, now);
+                return Err(ShopError { blame: Blame { held_row: None, ..error.blame }, ..error });
+            }
+            if let Some(mut lock) = update.select_target() {
+                let locked = lock.text(" for update").rows(connection).await;
+                locked.map_err(|error| self.blame(file.server_error(line, error), update, now))?;
+            }
+            self.remove(&held);
+        }
+        Ok(())
     }
-    Ok(())
-}
 
-/// Adds the orders at fault to the error of a row: its own order, or all that need a held row.
-pub(super) fn blame(
-    error: ShopError,
-    change: &Change,
-    row: &Row,
-    rows: &[Row],
-    held_rows: &HeldRows,
-    now: Instant,
-) -> ShopError {
-    let order = |row: &Row| OrderId::new(&row.get(ORDER_ID)?.to_string()).ok();
-    if error.fault != ShopFault::Slow {
-        return ShopError { blame: Blame { orders: order(row).into_iter().collect(), ..error.blame }, ..error };
+    /// Adds the orders at fault to the error of a row: its own order, or all that need a held row.
+    pub(super) fn blame(&self, error: ShopError, update: RowUpdate<'_>, now: Instant) -> ShopError {
+        let order = |row: &Row| OrderId::new(&row.get(ORDER_ID)?.to_string()).ok();
+        if error.fault != ShopFault::Slow {
+            let orders = order(update.row).into_iter().collect();
+            return ShopError { blame: Blame { orders, ..error.blame }, ..error };
+        }
+        let held = update.target();
+        let needs_held = |row: &&Row| {
+            let target = RowUpdate { row, ..update }.target();
+            target == held || self.state(&target, now) == RowState::Held
+        };
+        let orders = update.rows.iter().filter(needs_held).filter_map(order).collect();
+        ShopError { blame: Blame { orders, held_row: Some(held), ..error.blame }, ..error }
     }
-    let held = row_of(change, row);
-    let needs_held = |row: &&Row| {
-        let row = row_of(change, row);
-        row == held || held_rows.state(&row, now) == RowState::Held
-    };
-    let orders = rows.iter().filter(needs_held).filter_map(order).collect();
-    ShopError { blame: Blame { orders, held_row: Some(held), ..error.blame }, ..error }
-}
-
-/// Returns the row that a statement changes with the values of this one.
-pub(super) fn row_of(change: &Change, values: &Row) -> HeldRow {
-    let names = change.statement.condition_parameters();
-    let values = names.map(|name| values.get(&name.to_lowercase()).map(Value::to_string).unwrap_or_default());
-    (change.statement.line, values.collect())
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use order::{Deadline, Money, OrderId, OrderStatus, is_currency};
 use sqlx::mysql::MySqlConnection;
 use time::{Duration, OffsetDateTime};
 
-use super::columns::Columns;
+use super::columns::Schema;
 use super::shop_order::ShopTrade;
 use super::values::ORDER_ID;
 use crate::connection::{ShopError, ShopFault};
@@ -40,10 +40,10 @@ const STEPS_MAX: usize = 8;
 /// Reads orders, their trades, and the other orders of these trades.
 pub(crate) async fn read(
     connection: &mut MySqlConnection,
-    file: &ShopFile,
-    columns: &Columns,
+    schema: Schema<'_>,
     ids: &[OrderId],
 ) -> Result<Snapshot, ShopError> {
+    let Schema { file, columns } = schema;
     let (mut rows, mut all_trades) = (BTreeMap::new(), Vec::new());
     let mut next: Vec<OrderId> = ids.to_vec();
     let mut asked = BTreeSet::new();
@@ -51,22 +51,18 @@ pub(crate) async fn read(
         let mut found = Vec::new();
         asked.extend(next.iter().cloned());
         for part in next.chunks(LOAD_MAX) {
-            let values = padded_ids(*columns, part);
+            let values = columns.padded_ids(part);
             if values.is_empty() {
                 continue;
             }
-            for row in order_rows(connection, file, *columns, &values).await? {
-                let Ok(id) = OrderId::new(&row.at(0).to_string()) else { continue };
+            for row in order_rows(connection, schema, &values).await? {
                 // A collation may find `a1` for `A1`.
-                if part.contains(&id) {
-                    let twice = rows.contains_key(&id);
-                    let order = if twice {
-                        Err(format!("{}: the table has two rows with this ID", file.place(file.orders.id.line)))
-                    } else {
-                        order_row(&row, file)
-                    };
-                    rows.insert(id, order);
-                }
+                let Some(id) = row.order_id().filter(|id| part.contains(id)) else { continue };
+                let order = match rows.contains_key(&id) {
+                    true => Err(format!("{}: the table has two rows with this ID", file.place(file.orders.id.line))),
+                    false => order_row(&row, file),
+                };
+                rows.insert(id, order);
             }
             if let Some(trades) = &file.orders.trades {
                 found.extend(trades_of(connection, file, trades, &values).await?);
@@ -83,43 +79,31 @@ pub(crate) async fn read(
             return Ok(Snapshot { now: now(connection).await?, rows, trades: all_trades });
         }
     }
-    let text = format!("{}: too many orders are linked by shared trades", file.place(file.orders.table.line));
-    Err(ShopError::new(ShopFault::Refused, text))
+    Err(file.error(
+        file.orders.table.line,
+        ShopFault::Refused,
+        "too many orders are linked by shared trades".to_owned(),
+    ))
 }
 
 /// Returns the time of the database.
 pub(crate) async fn now(connection: &mut MySqlConnection) -> Result<OffsetDateTime, ShopError> {
-    let rows = Query::new("select utc_timestamp(6)").rows(connection).await?;
-    let now = rows.first().and_then(|row| row.at(0).instant());
+    let now = Query::new("select utc_timestamp(6)").row(connection).await?.at(0).instant();
     now.ok_or_else(|| ShopError::new(ShopFault::Unreachable, "the database did not return its time".to_owned()))
-}
-
-/// Repeats the last value, so that lists have few lengths. The server keeps a prepared statement for each.
-pub(crate) fn padded(mut values: Vec<Value>) -> Vec<Value> {
-    if let Some(last) = values.last().cloned() {
-        values.resize(values.len().next_power_of_two(), last);
-    }
-    values
-}
-
-/// Returns the values of these IDs as a list for `in (…)`.
-pub(crate) fn padded_ids<'a>(columns: Columns, ids: impl IntoIterator<Item = &'a OrderId>) -> Vec<Value> {
-    padded(ids.into_iter().filter_map(|id| columns.id(id)).collect())
 }
 
 async fn order_rows(
     connection: &mut MySqlConnection,
-    file: &ShopFile,
-    columns: Columns,
+    schema: Schema<'_>,
     ids: &[Value],
 ) -> Result<Vec<Row>, ShopError> {
-    let mut query = select_orders(file, columns);
-    let rows = query.text(&format!("{}\n in (", file.orders.id.text)).values(ids).text(")").rows(connection).await;
-    rows.map_err(|error| ShopError::from(error).within(&file.place(file.orders.table.line)))
+    let (mut query, orders) = (select_orders(schema), &schema.file.orders);
+    let rows = query.text(&format!("{}\n in (", orders.id.text)).values(ids).text(")").rows(connection).await;
+    rows.map_err(|error| schema.file.server_error(orders.table.line, error))
 }
 
 /// Returns the beginning of a query for rows that [`order_row`] interprets, up to `where`.
-pub(crate) fn select_orders(file: &ShopFile, columns: Columns) -> Query {
+pub(crate) fn select_orders(Schema { file, columns }: Schema<'_>) -> Query {
     let orders = &file.orders;
     Query::new(&format!(
         "select {}\n, ({}\n) is true, ({}\n) is true, {}\n, ({}\n), ({}\n), ({}\n) from {}\n where ",
@@ -184,10 +168,8 @@ async fn trades_of(
     let mut found = Vec::new();
     for row in rows_of(connection, trades, ids, &place).await? {
         let text = |name: &str| match row.get(name) {
-            Some(value) => Ok(Some(value)
-                .filter(|value| **value != Value::Null)
-                .map(Value::to_string)
-                .filter(|text| !text.is_empty())),
+            Some(Value::Null) => Ok(None),
+            Some(value) => Ok(Some(value.to_string()).filter(|text| !text.is_empty())),
             None => {
                 let text = format!("{place}: the query must return order_id, gateway and trade_no, but has no {name}");
                 Err(ShopError::new(ShopFault::Misconfigured, text))
@@ -204,6 +186,15 @@ async fn trades_of(
     Ok(found)
 }
 
+/// Locks the rows of these orders until the transaction ends.
+pub(crate) async fn lock_orders(
+    transaction: &mut MySqlConnection,
+    file: &ShopFile,
+    ids: &[Value],
+) -> Result<(), ShopError> {
+    rows_of(transaction, &file.lock, ids, &file.place(file.orders.waiting.line)).await.map(drop)
+}
+
 /// Runs a query of the file for these orders.
 pub(super) async fn rows_of(
     connection: &mut MySqlConnection,
@@ -211,7 +202,7 @@ pub(super) async fn rows_of(
     ids: &[Value],
     place: &str,
 ) -> Result<Vec<Row>, ShopError> {
-    let query = query.query(|name| (name == ORDERS).then_some(ids));
+    let query = query.for_orders(ids);
     let query =
         query.map_err(|name| ShopError::new(ShopFault::Misconfigured, format!("{place}: `:{name}` has no value")))?;
     query.rows(connection).await.map_err(|error| ShopError::from(error).within(place))

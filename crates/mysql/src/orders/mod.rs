@@ -19,12 +19,12 @@ mod shop_order;
 mod turns;
 mod values;
 
-pub(crate) use self::apply::{ChangeRunner, Deed, apply};
+pub(crate) use self::apply::{ChangeRunner, Settling, apply};
 pub use self::close::CloseResult;
-pub(crate) use self::columns::Columns;
+pub(crate) use self::columns::{Columns, Schema, padded};
 pub use self::database::ShopDatabase;
 pub(crate) use self::held_rows::HeldRows;
-pub(crate) use self::load::{Snapshot, now, order_row, padded, padded_ids, read, select_orders};
+pub(crate) use self::load::{Snapshot, lock_orders, now, order_row, read, select_orders};
 pub use self::payment::ShopPayment;
 pub use self::shop_order::{LoadedShopOrder, ShopOrder, ShopTrade};
 pub(crate) use self::values::Values;

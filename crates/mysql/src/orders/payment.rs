@@ -3,10 +3,10 @@ use sqlx::Connection as _;
 use sqlx::mysql::MySqlConnection;
 use time::{OffsetDateTime, PrimitiveDateTime, UtcOffset};
 
-use super::apply::{Deed, apply};
-use super::columns::Columns;
+use super::apply::{Settling, apply};
+use super::columns::{Columns, Schema};
 use super::database::ShopDatabase;
-use super::load::{read, rows_of};
+use super::load::{lock_orders, read};
 use super::row_locks::Locking;
 use super::runner::Runner;
 use super::shop_order::ShopTrade;
@@ -46,45 +46,44 @@ impl ShopDatabase {
         let PaymentRecord::Statements(settlement) = &self.file.payment else { return Ok(()) };
         self.connections
             .call(async |connection| {
-                let columns = self.columns.get_or_try_init(|| Columns::read(connection, &self.file)).await?;
+                let schema = self.schema(connection).await?;
                 let mut transaction = connection.begin().await?;
-                let ids = self.lock_trade(&mut transaction, columns, payment).await?;
+                let ids = payment.lock_trade(&mut transaction, schema).await?;
                 if !ids.is_empty() {
-                    let values = payment.values(&mut transaction, columns).await?;
-                    let deed = Deed::new(settlement, Some(&values));
+                    let values = payment.values(&mut transaction, schema.columns).await?;
+                    let settling = Settling { settlement, payment: Some(&values), prefetched: None };
                     let mut runner = Runner { file: &self.file, locking: Locking::InTurn, bulk_updates: None };
-                    apply(&mut transaction, &self.file, columns, deed, &ids, &self.held_rows, &mut runner).await?;
+                    apply(&mut transaction, schema, settling, &ids, &self.held_rows, &mut runner).await?;
                 }
                 transaction.commit().await.map_err(ShopError::of_commit)
             })
             .await
     }
+}
 
-    /// Locks the orders of a trade that wait, and returns them.
+impl ShopPayment {
+    /// Locks the orders of the trade that wait, and returns them.
     async fn lock_trade(
         &self,
         connection: &mut MySqlConnection,
-        columns: &Columns,
-        payment: &ShopPayment,
+        schema: Schema<'_>,
     ) -> Result<Vec<OrderId>, ShopError> {
-        let of_trade = read(connection, &self.file, columns, std::slice::from_ref(&payment.id)).await?.trades;
+        let trades = read(connection, schema, std::slice::from_ref(&self.id)).await?.trades;
         let mut ids: Vec<OrderId> =
-            of_trade.into_iter().filter(|(_, trade)| *trade == payment.trade).map(|(id, _)| id).collect();
-        ids.push(payment.id.clone());
+            trades.into_iter().filter(|(_, trade)| *trade == self.trade).map(|(id, _)| id).collect();
+        ids.push(self.id.clone());
         ids.sort_unstable();
         ids.dedup();
-        let values: Vec<Value> = ids.iter().filter_map(|id| columns.id(id)).collect();
-        rows_of(connection, &self.file.lock, &values, &self.file.place(self.file.orders.waiting.line)).await?;
-        let rows = read(connection, &self.file, columns, &ids).await?.rows;
+        let values: Vec<Value> = ids.iter().filter_map(|id| schema.columns.id(id)).collect();
+        lock_orders(connection, schema.file, &values).await?;
+        let rows = read(connection, schema, &ids).await?.rows;
         let waits = |id: &OrderId| matches!(rows.get(id), Some(Ok(row)) if row.status == OrderStatus::Pending);
         ids.retain(waits);
         Ok(ids)
     }
-}
 
-impl ShopPayment {
     /// Returns the values of the parameters. Times are in the session's time zone.
-    pub(crate) async fn values(&self, connection: &mut MySqlConnection, columns: &Columns) -> Result<Row, ShopError> {
+    pub(crate) async fn values(&self, connection: &mut MySqlConnection, columns: Columns) -> Result<Row, ShopError> {
         let paid_at = self.paid_at.unwrap_or_else(OffsetDateTime::now_utc).to_offset(UtcOffset::UTC);
         let paid_at = Value::DateTime(PrimitiveDateTime::new(paid_at.date(), paid_at.time()));
         let mut local = Query::new("select cast(convert_tz(");

@@ -3,9 +3,7 @@ use std::time::Instant;
 
 use order::OrderId;
 
-use super::columns::Columns;
 use super::database::{ShopDatabase, TRANSACTION_ORDERS_MAX};
-use super::load::padded_ids;
 use super::prefetched_rows::PrefetchedRows;
 use super::scans::{RangedSelects, Scan};
 
@@ -65,17 +63,17 @@ impl<'a> Prefetch<'a> {
         let _turn = database.turns.next().await;
         let begun = Instant::now();
         let reading = database.connections.call(async |connection| {
-            let columns = database.columns.get_or_try_init(|| Columns::read(connection, file)).await?;
+            let schema = database.schema(connection).await?;
             let scans = match self.scans.take() {
                 Some(scans) => scans,
-                None => Scan::find(connection, file, &padded_ids(*columns, first)).await?,
+                None => Scan::find(connection, file, &schema.columns.padded_ids(first)).await?,
             };
             let scans = self.scans.insert(scans);
             if scans.is_empty() {
                 return Ok(None);
             }
             let selects = database.ranged_selects.get_or_try_init(|| RangedSelects::read(connection, file)).await?;
-            PrefetchedRows::read(connection, file, columns, scans, selects, ids).await.map(Some)
+            PrefetchedRows::read(connection, schema, scans, selects, ids).await.map(Some)
         });
         let rows = reading.await.ok()?;
         database.rows_ahead.note_reading(rows.is_some().then(|| begun.elapsed()));

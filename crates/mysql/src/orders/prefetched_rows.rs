@@ -3,20 +3,18 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::time::{Duration, Instant};
 
 use order::OrderId;
-use sqlx::mysql::{MySqlConnection, MySqlRow};
+use sqlx::mysql::MySqlConnection;
 use sqlx::{Connection as _, Row as _};
 
-use super::columns::Columns;
-use super::load::padded_ids;
+use super::columns::Schema;
 use super::scans::{RangedSelects, Scan};
 use super::values::ORDER_ID;
 use crate::connection::ShopError;
-use crate::file::ShopFile;
 use crate::statement::Query;
 use crate::value::Row;
 
 /// Rows that were read before a transaction. They count only for orders whose own row has not changed since.
-pub(super) struct PrefetchedRows {
+pub(crate) struct PrefetchedRows {
     read_at: Instant,
     /// Hash of the whole row of each order.
     orders: HashMap<OrderId, u64>,
@@ -31,20 +29,19 @@ impl PrefetchedRows {
     /// Reads the rows of these scans, all as they are at one moment.
     pub(super) async fn read(
         connection: &mut MySqlConnection,
-        file: &ShopFile,
-        columns: &Columns,
+        schema: Schema<'_>,
         scans: &[Scan<'_>],
         selects: &RangedSelects,
         ids: &[OrderId],
     ) -> Result<Self, ShopError> {
         Query::new("set transaction isolation level repeatable read").execute(connection).await?;
         let mut transaction = connection.begin().await?;
-        let (read_at, orders) = (Instant::now(), hashes(&mut transaction, file, columns, ids).await?);
-        let values = padded_ids(*columns, ids);
+        let (read_at, orders) = (Instant::now(), hashes(&mut transaction, schema, ids).await?);
+        let values = schema.columns.padded_ids(ids);
         let mut steps = HashMap::new();
         for scan in scans {
             let mut rows: HashMap<OrderId, Vec<Row>> = HashMap::new();
-            for row in scan.read(&mut transaction, file, selects, &values, ids).await? {
+            for row in scan.read(&mut transaction, schema.file, selects, &values, ids).await? {
                 if let Some(Ok(id)) = row.get(ORDER_ID).map(|id| OrderId::new(&id.to_string())) {
                     rows.entry(id).or_default().push(row);
                 }
@@ -64,11 +61,10 @@ impl PrefetchedRows {
     pub(super) async fn is_current(
         &self,
         connection: &mut MySqlConnection,
-        file: &ShopFile,
-        columns: &Columns,
+        schema: Schema<'_>,
         ids: &[OrderId],
     ) -> Result<bool, ShopError> {
-        let now = hashes(connection, file, columns, ids).await?;
+        let now = hashes(connection, schema, ids).await?;
         Ok(ids.iter().all(|id| now.get(id).is_some_and(|hash| self.orders.get(id) == Some(hash))))
     }
 
@@ -82,26 +78,21 @@ impl PrefetchedRows {
 /// Returns a hash of all columns of these orders.
 async fn hashes(
     connection: &mut MySqlConnection,
-    file: &ShopFile,
-    columns: &Columns,
+    Schema { file, columns }: Schema<'_>,
     ids: &[OrderId],
 ) -> Result<HashMap<OrderId, u64>, ShopError> {
     let (id, table) = (&file.orders.id.text, &file.orders.table.text);
-    let values = padded_ids(*columns, ids);
+    let values = columns.padded_ids(ids);
     let mut query = Query::new(&format!("select *, cast({id}\n as char)\n from {table}\n where {id}\n in ("));
     let rows = query.values(&values).text(")").raw_rows(connection).await?;
-    let hash = |row: &MySqlRow| {
+    let mut hashes = HashMap::with_capacity(rows.len());
+    for row in &rows {
         let mut hasher = DefaultHasher::new();
         for column in 0..row.len() {
             row.try_get_unchecked::<Option<&[u8]>, _>(column)?.hash(&mut hasher);
         }
         let id: String = row.try_get_unchecked(row.len() - 1)?;
-        Ok::<_, sqlx::Error>((id, hasher.finish()))
-    };
-    let mut hashes = HashMap::with_capacity(rows.len());
-    for row in &rows {
-        let (id, hash) = hash(row)?;
-        hashes.extend(OrderId::new(&id).ok().map(|id| (id, hash)));
+        hashes.extend(OrderId::new(&id).ok().map(|id| (id, hasher.finish())));
     }
     Ok(hashes)
 }

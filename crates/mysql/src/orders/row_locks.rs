@@ -3,12 +3,11 @@ use std::time::Instant;
 
 use sqlx::mysql::MySqlConnection;
 
-use super::held_rows::{HeldRow, HeldRows, blame, row_of};
-use super::values::{Values, sorted};
-use crate::connection::{Blame, ShopError, ShopFault};
-use crate::file::{Change, ShopFile, Step};
+use super::held_rows::HeldRows;
+use super::values::{RowUpdate, StepRows};
+use crate::connection::{Blame, HeldRow, ShopError, ShopFault};
+use crate::file::ShopFile;
 use crate::statement::Query;
-use crate::value::Row;
 
 /// Way in which a transaction locks the rows that customers change, too. A customer who holds one row may wait for
 /// another. If a close held that one and waited as well, the server would end one of the two transactions: that of the
@@ -31,16 +30,6 @@ const CHANGE_WITHOUT_WAITING: &str = "/*M!100300 set statement innodb_lock_wait_
 /// End of a query that locks a row without waiting. MySQL 5.7 ignores the comment, and waits.
 const LOCK_WITHOUT_WAITING: &str = " for update /*!80000 nowait */";
 
-/// Row to lock.
-struct Lock<'a> {
-    row: HeldRow,
-    query: Query,
-    /// Change for which the row was read.
-    change: &'a Change,
-    values: &'a Row,
-    rows: &'a [Row],
-}
-
 impl Locking<'_> {
     /// Returns the text before each change, or `None` if changes wait for their row.
     pub(super) fn prefix(self) -> Option<&'static str> {
@@ -53,8 +42,7 @@ impl Locking<'_> {
         self,
         connection: &mut MySqlConnection,
         file: &ShopFile,
-        steps: &[Step],
-        rows_by_step: &[Vec<Row>],
+        steps: &StepRows<'_>,
         held_rows: &HeldRows,
     ) -> Result<(), ShopError> {
         let Self::Once { awaited, is_mariadb } = self else { return Ok(()) };
@@ -62,20 +50,26 @@ impl Locking<'_> {
             return Ok(());
         }
         let now = Instant::now();
-        let mut locks = locks(steps, rows_by_step);
-        // Sorting is stable: the others keep their order.
-        locks.sort_by_key(|lock| Some(&lock.row) != awaited);
-        locks.truncate(if is_mariadb { 1 } else { locks.len() });
-        for (position, lock) in locks.iter_mut().enumerate() {
-            lock.query.text(if position == 0 { " for update" } else { LOCK_WITHOUT_WAITING });
+        let (mut seen, mut locks) = (HashSet::new(), Vec::new());
+        for update in RowUpdate::all(steps) {
+            let target = update.target();
+            let is_awaited = Some(&target) == awaited;
+            if seen.insert(target) {
+                locks.extend(update.select_target().map(|query| (is_awaited, update, query)));
+            }
         }
-        let queries: Vec<Query> = locks.iter().map(|lock| lock.query.clone()).collect();
+        // Sorting is stable: the others keep the order of the changes.
+        locks.sort_by_key(|(is_awaited, ..)| !is_awaited);
+        locks.truncate(if is_mariadb { 1 } else { locks.len() });
+        let mut queries: Vec<Query> = locks.iter().map(|(.., query)| query.clone()).collect();
+        for (position, query) in queries.iter_mut().enumerate() {
+            query.text(if position == 0 { " for update" } else { LOCK_WITHOUT_WAITING });
+        }
         let (locked, Some(error)) = Query::execute_all(&queries, "", connection).await else { return Ok(()) };
         let position = locked.len().min(locks.len() - 1);
-        let Lock { change, values, rows, .. } = locks.swap_remove(position);
-        let error = ShopError::from(error).within(&file.place(change.statement.line));
-        let error = if position == 0 { error } else { without_waiting(error) };
-        Err(blame(error, change, values, rows, held_rows, now))
+        let (_, update, _) = locks[position];
+        let error = file.server_error(update.change.statement.line, error);
+        Err(held_rows.blame(if position == 0 { error } else { without_waiting(error) }, update, now))
     }
 }
 
@@ -83,23 +77,4 @@ impl Locking<'_> {
 pub(super) fn without_waiting(error: ShopError) -> ShopError {
     let is_conflict = error.fault == ShopFault::Slow && !error.is_timeout();
     ShopError { blame: Blame { is_conflict, ..error.blame }, ..error }
-}
-
-/// Returns a lock for each row, in the order of the changes.
-fn locks<'a>(steps: &'a [Step], rows_by_step: &'a [Vec<Row>]) -> Vec<Lock<'a>> {
-    let (mut seen, mut locks) = (HashSet::new(), Vec::new());
-    for (step, rows) in steps.iter().zip(rows_by_step) {
-        for change in &step.changes {
-            for values in sorted(rows, change) {
-                let row = row_of(change, values);
-                let parameters = Values { orders: &[], row: Some(values) };
-                if seen.insert(row.clone())
-                    && let Some(query) = change.statement.rows_query("1", |name| parameters.get(name))
-                {
-                    locks.push(Lock { row, query, change, values, rows });
-                }
-            }
-        }
-    }
-    locks
 }

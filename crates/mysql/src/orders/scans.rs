@@ -11,7 +11,7 @@ use sqlx::mysql::MySqlConnection;
 use super::load::{check_orders, of_orders};
 use crate::connection::ShopError;
 use crate::file::ShopFile;
-use crate::statement::{ORDERS, RangedSelect, Statement, full_reads};
+use crate::statement::{RangedSelect, Statement, full_reads};
 use crate::value::{Row, Value};
 
 /// Query of a step that reads a whole table.
@@ -42,7 +42,7 @@ impl<'a> Scan<'a> {
     ) -> Result<Vec<Self>, ShopError> {
         let mut scans = Vec::new();
         for (step, query) in queries(file) {
-            let Ok(with_orders) = query.query(|name| (name == ORDERS).then_some(orders)) else { continue };
+            let Ok(with_orders) = query.for_orders(orders) else { continue };
             let rows = full_reads(connection, query, &with_orders).await?.iter().map(|read| read.rows).max();
             scans.extend(rows.map(|rows| Self { step, query, rows }));
         }

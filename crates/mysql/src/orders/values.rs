@@ -1,7 +1,7 @@
 //! Values with which the statements of a close run.
 
-use crate::connection::{ShopError, ShopFault};
-use crate::file::Change;
+use crate::connection::{HeldRow, ShopError, ShopFault};
+use crate::file::{Change, Step};
 use crate::statement::{ORDERS, Query};
 use crate::value::{Row, Value};
 
@@ -47,6 +47,41 @@ impl Change {
         let values: Vec<String> = query.arguments.iter().map(Value::to_string).collect();
         let text = format!("{place}: the statement matched no row, with the values {}", values.join(", "));
         Err(ShopError::new(ShopFault::Refused, text))
+    }
+}
+
+/// Steps of a settlement, each with its rows.
+pub(super) type StepRows<'a> = [(&'a Step, Vec<Row>)];
+
+/// One run of a change: the row with its parameters, among all rows of its step.
+#[derive(Clone, Copy)]
+pub(super) struct RowUpdate<'a> {
+    pub(super) change: &'a Change,
+    pub(super) row: &'a Row,
+    pub(super) rows: &'a [Row],
+}
+
+impl<'a> RowUpdate<'a> {
+    /// Returns all runs of these steps, in their order.
+    pub(super) fn all(steps: &'a StepRows<'a>) -> Vec<Self> {
+        let changes = steps.iter().flat_map(|(step, rows)| step.changes.iter().map(move |change| (change, rows)));
+        let runs = |(change, rows): (&'a Change, &'a Vec<Row>)| {
+            sorted(rows, change).into_iter().map(move |row| Self { change, row, rows })
+        };
+        changes.flat_map(runs).collect()
+    }
+
+    /// Returns the row that is changed: the line of the statement, and the values in its condition.
+    pub(super) fn target(self) -> HeldRow {
+        let names = self.change.statement.condition_parameters();
+        let values = names.map(|name| self.row.get(&name.to_lowercase()).map(Value::to_string).unwrap_or_default());
+        (self.change.statement.line, values.collect())
+    }
+
+    /// Returns a query for the row that is changed, or `None` if the statement adds one.
+    pub(super) fn select_target(self) -> Option<Query> {
+        let values = Values { orders: &[], row: Some(self.row) };
+        self.change.statement.rows_query("1", |name| values.get(name))
     }
 }
 

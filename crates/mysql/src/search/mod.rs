@@ -12,7 +12,7 @@ pub use self::new_orders::NewOrders;
 pub use self::waiting_orders::TablePart;
 use crate::connection::{ShopError, ShopFault};
 use crate::file::ShopFile;
-use crate::orders::{Columns, order_row};
+use crate::orders::{Schema, order_row};
 use crate::statement::Query;
 use crate::value::Row;
 
@@ -46,7 +46,7 @@ pub struct OrderTerms {
 }
 
 /// Function that returns the beginning of a query for orders, up to `where`.
-type Select = fn(&ShopFile, Columns) -> Query;
+type Select = fn(Schema<'_>) -> Query;
 
 /// Returns true if a single row may have made a query fail, such as a discount above an unsigned price. The query is then
 /// repeated by [`select_ids`], and loading each order shows which is at fault.
@@ -55,14 +55,14 @@ fn is_fault_of_row<T>(result: &Result<T, ShopError>) -> bool {
 }
 
 /// As [`crate::orders::select_orders`], but the terms of the orders are left out.
-fn select_ids(file: &ShopFile, _: Columns) -> Query {
+fn select_ids(Schema { file, .. }: Schema<'_>) -> Query {
     let (id, table) = (&file.orders.id.text, &file.orders.table.text);
     Query::new(&format!("select {id}\n, 1, 0, null, null, null, null from {table}\n where "))
 }
 
 /// Returns the order of a row, if it waits or has a mistake.
 fn found(row: &Row, file: &ShopFile) -> Option<FoundOrder> {
-    let id = OrderId::new(&row.at(0).to_string()).ok()?;
+    let id = row.order_id()?;
     match order_row(row, file) {
         Ok(order) if order.status != OrderStatus::Pending => None,
         Ok(order) => {

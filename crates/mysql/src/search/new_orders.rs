@@ -1,7 +1,6 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use order::OrderId;
 use sqlx::mysql::MySqlConnection;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
@@ -16,22 +15,22 @@ use crate::value::{Row, Value};
 /// Progress of a search for new orders.
 #[derive(Debug, Clone)]
 pub struct NewOrders {
-    order: Order,
-    /// Number of times that the search has looked.
-    looks: u32,
+    cursor: Cursor,
+    /// Number of polls so far.
+    polls: u32,
     is_full: bool,
 }
 
-/// Order in which new rows appear.
+/// Position of a search, by the order in which new rows appear.
 #[derive(Debug, Clone)]
-enum Order {
+enum Cursor {
     /// The server generates ascending IDs. An ID appears when its transaction commits, so a later one may come first.
     Ids { last: u64, skipped: BTreeMap<u64, Instant> },
     /// IDs do not ascend, and rows are found by their time of creation.
     Times { last: OffsetDateTime },
 }
 
-/// Maximum number of new orders that one look finds. The next look finds the others.
+/// Maximum number of new orders that one poll finds. The next poll finds the others.
 const ORDERS_MAX: usize = 1000;
 
 /// Time for which a skipped ID is sought each time. Afterwards, it is sought more rarely, and in the end not at all:
@@ -39,7 +38,7 @@ const ORDERS_MAX: usize = 1000;
 const SOUGHT_OFTEN: Duration = Duration::from_secs(5);
 const SOUGHT: Duration = Duration::from_mins(1);
 
-/// Number of looks of which one seeks the older skipped IDs, too.
+/// Number of polls of which one seeks the older skipped IDs, too.
 const RARELY: u32 = 10;
 
 /// Maximum number of skipped IDs. A counter may jump by millions.
@@ -58,10 +57,10 @@ impl NewOrders {
     /// Returns true if new orders are found by their ID, which reads nothing else.
     #[must_use]
     pub fn has_ids(&self) -> bool {
-        matches!(self.order, Order::Ids { .. })
+        matches!(self.cursor, Cursor::Ids { .. })
     }
 
-    /// Returns true if the last look has found as many orders as it can, so that others may follow.
+    /// Returns true if the last poll has found as many orders as it can, so that others may follow.
     #[must_use]
     pub fn has_more(&self) -> bool {
         self.is_full
@@ -70,11 +69,11 @@ impl NewOrders {
     /// Returns a text from which [`ShopDatabase::new_orders`] continues the search.
     #[must_use]
     pub fn position(&self) -> String {
-        match &self.order {
-            Order::Ids { last, skipped } => {
+        match &self.cursor {
+            Cursor::Ids { last, skipped } => {
                 skipped.first_key_value().map_or(*last, |(first, _)| first.saturating_sub(1)).to_string()
             }
-            Order::Times { last } => last.format(&Rfc3339).unwrap_or_default(),
+            Cursor::Times { last } => last.format(&Rfc3339).unwrap_or_default(),
         }
     }
 }
@@ -86,11 +85,11 @@ impl ShopDatabase {
     /// # Errors
     /// [`ShopError`] if that is so, or if the table of orders cannot be read.
     pub async fn check_time_zone(&self) -> Result<(), ShopError> {
-        let ahead = self.read_orders(async |connection, columns| {
+        let ahead = self.read_orders(async |connection, schema| {
             let (orders, now) = (&self.file.orders, now(connection).await?);
             let newest = format!(
                 "select {} from {} order by {}\n desc limit 10",
-                columns.created(&orders.created),
+                schema.columns.created(&orders.created),
                 orders.table.text,
                 orders.id.text
             );
@@ -102,12 +101,11 @@ impl ShopDatabase {
         match ahead.await? {
             Some(ahead) if ahead > time::Duration::minutes(10) => {
                 let line = self.file.time_zone_line.unwrap_or(self.file.orders.created.line);
+                let minutes = ahead.whole_minutes();
                 let text = format!(
-                    "{}: the newest orders were created {} minutes in the future, so `time_zone` is missing or wrong: `overdue shop check` names the right one",
-                    self.file.place(line),
-                    ahead.whole_minutes()
+                    "the newest orders were created {minutes} minutes in the future, so `time_zone` is missing or wrong: `overdue shop check` names the right one"
                 );
-                Err(ShopError::new(ShopFault::Misconfigured, text))
+                Err(self.file.error(line, ShopFault::Misconfigured, text))
             }
             _ => Ok(()),
         }
@@ -118,40 +116,42 @@ impl ShopDatabase {
     /// # Errors
     /// [`ShopError`] if the table of orders cannot be read.
     pub async fn new_orders(&self, position: Option<&str>) -> Result<NewOrders, ShopError> {
-        self.read_orders(async |connection, columns| {
-            let order = if columns.has_numeric_ids && self.has_ascending_ids(connection).await? {
+        self.read_orders(async |connection, schema| {
+            let cursor = if schema.columns.has_numeric_ids && self.has_ascending_ids(connection).await? {
                 let highest = highest_id(connection, &self.file).await?;
                 let last =
                     position.and_then(|position| position.parse().ok()).map_or(highest, |last: u64| last.min(highest));
-                Order::Ids { last, skipped: BTreeMap::new() }
+                Cursor::Ids { last, skipped: BTreeMap::new() }
             } else {
                 let now = now(connection).await?;
                 let last = position.and_then(|position| OffsetDateTime::parse(position, &Rfc3339).ok());
-                Order::Times { last: last.unwrap_or(now).clamp(now - INTERRUPTION_MAX, now) }
+                Cursor::Times { last: last.unwrap_or(now).clamp(now - INTERRUPTION_MAX, now) }
             };
-            Ok(NewOrders { order, looks: 0, is_full: false })
+            Ok(NewOrders { cursor, polls: 0, is_full: false })
         })
         .await
     }
 
-    /// Returns orders that are new since the last look. Some may be found twice.
+    /// Returns orders that are new since the last poll. Some may be found twice.
     ///
     /// # Errors
     /// [`ShopError`] if the table of orders cannot be read. The search then is where it was.
     pub async fn find_new(&self, search: &mut NewOrders) -> Result<FoundOrders, ShopError> {
-        let result = self.look(search, select_orders).await;
-        if is_fault_of_row(&result) { self.look(search, select_ids).await } else { result }
+        let result = self.poll(search, select_orders).await;
+        if is_fault_of_row(&result) { self.poll(search, select_ids).await } else { result }
     }
 
-    async fn look(&self, search: &mut NewOrders, select: Select) -> Result<FoundOrders, ShopError> {
+    async fn poll(&self, search: &mut NewOrders, select: Select) -> Result<FoundOrders, ShopError> {
         let mut next = search.clone();
-        next.looks = next.looks.wrapping_add(1);
-        let is_thorough = next.looks.is_multiple_of(RARELY);
-        let rows = self.read_orders(async |connection, columns| {
-            let start = select(&self.file, columns);
-            match &mut next.order {
-                Order::Ids { last, skipped } => self.rows_by_id(connection, &start, (last, skipped), is_thorough).await,
-                Order::Times { last } => self.rows_by_time(connection, columns, start, last).await,
+        next.polls = next.polls.wrapping_add(1);
+        let is_thorough = next.polls.is_multiple_of(RARELY);
+        let rows = self.read_orders(async |connection, schema| {
+            let start = select(schema);
+            match &mut next.cursor {
+                Cursor::Ids { last, skipped } => {
+                    self.rows_by_id(connection, &start, (last, skipped), is_thorough).await
+                }
+                Cursor::Times { last } => self.rows_by_time(connection, schema.columns, start, last).await,
             }
         });
         let rows = rows.await?;
@@ -161,7 +161,7 @@ impl ShopDatabase {
         for row in &rows {
             match found(row, &self.file) {
                 Some(order) => orders.waiting.push(order),
-                None if self.has_trades() => orders.ended.extend(OrderId::new(&row.at(0).to_string()).ok()),
+                None if self.has_trades() => orders.ended.extend(row.order_id()),
                 None => {}
             }
         }
@@ -228,9 +228,8 @@ impl ShopDatabase {
 
 async fn highest_id(connection: &mut MySqlConnection, file: &ShopFile) -> Result<u64, ShopError> {
     let (id, table) = (&file.orders.id.text, &file.orders.table.text);
-    let rows =
-        Query::new(&format!("select {id}\n from {table}\n order by {id}\n desc limit 1")).rows(connection).await?;
-    Ok(rows.first().and_then(row_id).unwrap_or_default())
+    let highest = Query::new(&format!("select {id}\n from {table}\n order by {id}\n desc limit 1"));
+    Ok(row_id(&highest.row(connection).await?).unwrap_or_default())
 }
 
 fn row_id(row: &Row) -> Option<u64> {

@@ -1,12 +1,8 @@
-use std::ops::AsyncFnOnce;
-
-use sqlx::Connection as _;
 use sqlx::mysql::MySqlConnection;
 
 use crate::connection::{ShopError, ShopFault};
-use crate::orders::{Columns, ShopDatabase};
+use crate::orders::{Schema, ShopDatabase};
 use crate::statement::Query;
-use crate::value::Value;
 
 impl ShopDatabase {
     /// Returns true if the server generates the IDs.
@@ -19,28 +15,18 @@ impl ShopDatabase {
         let mut query = Query::new(
             "select 1 from information_schema.columns where extra like '%auto_increment%' and table_schema = ",
         );
-        query.values(&[Value::Text(database.to_owned())]).text(" and table_name = ");
-        query.values(&[Value::Text(table.to_owned())]).text(" and column_name = ");
-        Ok(!query.values(&[Value::Text(column.to_owned())]).rows(connection).await?.is_empty())
+        query.string(database).text(" and table_name = ").string(table).text(" and column_name = ").string(column);
+        Ok(!query.rows(connection).await?.is_empty())
     }
 
-    /// Reads the table of orders. A proxy could send a query outside of a transaction to a replica, which does not have the
-    /// newest orders yet.
+    /// Reads the table of orders. Errors name its line in the file.
     pub(super) async fn read_orders<T>(
         &self,
-        read: impl AsyncFnOnce(&mut MySqlConnection, Columns) -> Result<T, ShopError>,
+        read: impl AsyncFnOnce(&mut MySqlConnection, Schema<'_>) -> Result<T, ShopError>,
     ) -> Result<T, ShopError> {
-        let place = self.file.place(self.file.orders.table.line);
-        let reading = self.connections.call(async |connection| {
-            let columns = *self.columns.get_or_try_init(|| Columns::read(connection, &self.file)).await?;
-            let mut transaction = connection.begin().await?;
-            let result = read(&mut transaction, columns).await?;
-            transaction.commit().await?;
-            Ok(result)
-        });
-        reading.await.map_err(|error| match error.fault {
+        self.read_at_primary(read).await.map_err(|error| match error.fault {
             ShopFault::Unreachable => error,
-            _ => error.within(&place),
+            _ => error.within(&self.file.place(self.file.orders.table.line)),
         })
     }
 }

@@ -4,7 +4,7 @@ use order::OrderId;
 
 use super::{FoundOrder, Select, found, is_fault_of_row, select_ids};
 use crate::connection::ShopError;
-use crate::orders::{ShopDatabase, padded_ids, select_orders};
+use crate::orders::{ShopDatabase, select_orders};
 use crate::statement::Query;
 use crate::value::Value;
 
@@ -42,14 +42,14 @@ impl ShopDatabase {
         let orders = &self.file.orders;
         let (id, table) = (&orders.id.text, &orders.table.text);
         let begin = previous.and_then(|part| part.end.clone());
-        self.read_orders(async |connection, columns| {
+        self.read_orders(async |connection, schema| {
             let mut last = Query::new(&format!("select {id}\n from {table}\n"));
             if let Some(begin) = &begin {
                 last.text(&format!(" where {id}\n > ")).values(std::slice::from_ref(begin));
             }
             last.text(&format!(" order by {id}\n limit 1 offset {}", ROWS - 1));
             let end = last.rows(connection).await?.first().map(|row| row.at(0).clone());
-            let mut query = select(&self.file, columns);
+            let mut query = select(schema);
             query.text(&format!("({}\n)", orders.waiting.text));
             for (bound, value) in [(">", &begin), ("<=", &end)] {
                 if let Some(value) = value {
@@ -73,12 +73,12 @@ impl ShopDatabase {
 
     async fn waiting_among(&self, ids: &[OrderId], select: Select) -> Result<Vec<FoundOrder>, ShopError> {
         let wanted: HashSet<&OrderId> = ids.iter().collect();
-        self.read_orders(async |connection, columns| {
-            let values = padded_ids(columns, ids);
+        self.read_orders(async |connection, schema| {
+            let values = schema.columns.padded_ids(ids);
             if values.is_empty() {
                 return Ok(Vec::new());
             }
-            let mut query = select(&self.file, columns);
+            let mut query = select(schema);
             let (id, waiting) = (&self.file.orders.id.text, &self.file.orders.waiting.text);
             query.text(&format!("({waiting}\n) and {id}\n in (")).values(&values).text(")");
             let rows = query.rows(connection).await?;

@@ -22,7 +22,7 @@ const KNOWN: [&str; 4] = [
     include_str!("../../../../examples/shops/mall4j.toml"),
 ];
 
-/// Returns a shop file for this database. It gets the URL, unless that is set elsewhere.
+/// Returns a shop file for this database. It gets the URL, unless a setting has it.
 ///
 /// # Errors
 /// [`ShopError`] if the database cannot be read.

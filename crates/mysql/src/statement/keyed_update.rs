@@ -70,8 +70,7 @@ impl KeyedUpdate {
 
 /// Returns true if this rest of a condition cannot add rows to those of its beginning.
 fn only_narrows(rest: &[Token]) -> bool {
-    let widens =
-        |token: &Token| token.depth == 0 && (token.is_word("or") || token.is_word("xor") || token.is_symbol('|'));
+    let widens = |token: &Token| token.depth == 0 && (token.is_among(&["or", "xor"]) || token.is_symbol('|'));
     rest.first().is_none_or(|token| token.is_word("and")) && !rest.iter().any(widens)
 }
 

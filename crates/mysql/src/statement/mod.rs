@@ -108,6 +108,11 @@ impl Statement {
         Ok(query)
     }
 
+    /// Returns the statement with these IDs as `:orders`. The error is the name of any other parameter.
+    pub(crate) fn for_orders(&self, ids: &[Value]) -> Result<Query, String> {
+        self.query(|name| (name == ORDERS).then_some(ids))
+    }
+
     /// Adds a part of the statement, given in bytes, to a query.
     ///
     /// # Errors

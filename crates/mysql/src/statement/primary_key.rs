@@ -1,7 +1,6 @@
 use sqlx::mysql::MySqlConnection;
 
 use super::{Query, TableUse};
-use crate::value::Value;
 
 impl TableUse {
     /// Returns the column, in lower case, that is an integer and the whole primary key of the table.
@@ -14,9 +13,9 @@ impl TableUse {
 
     async fn columns(&self, connection: &mut MySqlConnection, source: &str) -> Result<Vec<String>, sqlx::Error> {
         let mut query = Query::new(&format!("select column_name from information_schema.{source} and table_name = "));
-        query.values(&[Value::Text(self.name.clone())]).text(" and table_schema = ");
+        query.string(&self.name).text(" and table_schema = ");
         match &self.database {
-            Some(database) => query.values(&[Value::Text(database.clone())]),
+            Some(database) => query.string(database),
             None => query.text("database()"),
         };
         Ok(query.rows(connection).await?.iter().map(|row| row.at(0).to_string().to_lowercase()).collect())

@@ -53,6 +53,11 @@ impl Query {
         self
     }
 
+    /// Appends a placeholder for a text.
+    pub(crate) fn string(&mut self, value: &str) -> &mut Self {
+        self.values(&[Value::Text(value.to_owned())])
+    }
+
     fn arguments(&self) -> Result<MySqlArguments, sqlx::Error> {
         let mut arguments = MySqlArguments::default();
         self.arguments.iter().try_for_each(|value| value.add_to(&mut arguments)).map_err(sqlx::Error::Encode)?;
@@ -62,6 +67,11 @@ impl Query {
     /// Returns the rows of a `select`.
     pub(crate) async fn rows(&self, connection: &mut MySqlConnection) -> Result<Vec<Row>, sqlx::Error> {
         self.raw_rows(connection).await?.iter().map(Row::read).collect()
+    }
+
+    /// Returns the first row of a `select`. If there is none, all columns of the result are null.
+    pub(crate) async fn row(&self, connection: &mut MySqlConnection) -> Result<Row, sqlx::Error> {
+        Ok(self.rows(connection).await?.into_iter().next().unwrap_or(Row(Vec::new())))
     }
 
     /// Returns the rows of a `select` as the server has sent them.

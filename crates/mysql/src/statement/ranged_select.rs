@@ -26,9 +26,7 @@ impl RangedSelect {
 
     /// Returns the query for the first and the last value of this column.
     pub(crate) fn bounds(&self, key: &str) -> Query {
-        let database = self.table.database.as_deref().map(|name| quoted(name) + ".").unwrap_or_default();
-        let (key, table) = (quoted(key), quoted(&self.table.name));
-        Query::new(&format!("select min({key}), max({key}) from {database}{table}"))
+        Query::new(&format!("select min({0}), max({0}) from {1}", quoted(key), self.table.quoted_name()))
     }
 
     /// Returns the query for the rows of these orders whose primary key is in this range.

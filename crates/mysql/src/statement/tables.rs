@@ -1,7 +1,7 @@
 use std::ops::Range;
 
 use super::tokens::TokenKind;
-use super::{Query, Statement, Token};
+use super::{Query, Statement, quoted};
 use crate::value::Value;
 
 /// Table that a statement names.
@@ -20,38 +20,19 @@ pub(crate) struct TableUse {
 const MODIFIERS: [&str; 6] = ["low_priority", "high_priority", "delayed", "ignore", "quick", "only"];
 
 /// Words after the name of a table that are no alias.
+#[rustfmt::skip]
 const AFTER_TABLE: [&str; 30] = [
-    "where",
-    "set",
-    "on",
-    "using",
-    "join",
-    "inner",
-    "left",
-    "right",
-    "cross",
-    "outer",
-    "natural",
-    "straight_join",
-    "order",
-    "group",
-    "having",
-    "limit",
-    "union",
-    "for",
-    "lock",
-    "use",
-    "force",
-    "ignore",
-    "partition",
-    "value",
-    "values",
-    "select",
-    "with",
-    "window",
-    "procedure",
-    "into",
+    "where", "set", "on", "using", "join", "inner", "left", "right", "cross", "outer", "natural", "straight_join",
+    "order", "group", "having", "limit", "union", "for", "lock", "use", "force", "ignore", "partition", "value",
+    "values", "select", "with", "window", "procedure", "into",
 ];
+
+impl TableUse {
+    /// Returns the name in backticks, after that of the database if the statement has it.
+    pub(crate) fn quoted_name(&self) -> String {
+        self.database.iter().chain([&self.name]).map(|name| quoted(name)).collect::<Vec<_>>().join(".")
+    }
+}
 
 impl Statement {
     /// Returns the tables that the statement names, also in subqueries. Names of functions may be among them.
@@ -104,13 +85,8 @@ impl Statement {
 
     /// Reads the table at this token. Also returns the position after it.
     fn table_at(&self, mut position: usize) -> Option<(TableUse, usize)> {
-        let word = |position: usize| match &self.tokens.get(position)?.kind {
-            TokenKind::Word(word) | TokenKind::Name(word) => Some(word.clone()),
-            _ => None,
-        };
-        let is_one_of = |position: usize, words: &[&str]| {
-            self.tokens.get(position).is_some_and(|token| words.iter().any(|word| token.is_word(word)))
-        };
+        let word = |position: usize| self.tokens.get(position)?.name().map(str::to_owned);
+        let is_one_of = |position: usize, words| self.tokens.get(position).is_some_and(|token| token.is_among(words));
         while is_one_of(position, &MODIFIERS) {
             position += 1;
         }
@@ -148,7 +124,6 @@ impl Statement {
     /// Returns the parts of an `update` or `delete` that name its tables and choose its rows, in bytes.
     fn chosen_rows(&self) -> Option<(Range<usize>, Range<usize>)> {
         let start_of = |position: usize| self.tokens.get(position).map_or(self.text.len(), |token| token.start);
-        let is_modifier = |token: &Token| MODIFIERS.iter().any(|modifier| token.is_word(modifier));
         let condition = |from: usize| {
             let keywords = ["where", "order", "limit"];
             let first = keywords.iter().filter_map(|keyword| self.keyword(keyword)).filter(|found| *found > from).min();
@@ -157,7 +132,7 @@ impl Statement {
         match self.verb().as_str() {
             "update" => {
                 let set = self.keyword("set")?;
-                let first = 1 + self.tokens.iter().skip(1).take_while(|token| is_modifier(token)).count();
+                let first = 1 + self.tokens.iter().skip(1).take_while(|token| token.is_among(&MODIFIERS)).count();
                 Some((start_of(first)..start_of(set), start_of(condition(set))..self.text.len()))
             }
             "delete" => {

@@ -31,6 +31,11 @@ impl Token {
         matches!(&self.kind, TokenKind::Word(word) if word.eq_ignore_ascii_case(keyword))
     }
 
+    /// Returns true if the token is one of these keywords.
+    pub(crate) fn is_among(&self, keywords: &[&str]) -> bool {
+        keywords.iter().any(|keyword| self.is_word(keyword))
+    }
+
     /// Returns the name or keyword.
     pub(crate) fn name(&self) -> Option<&str> {
         match &self.kind {
