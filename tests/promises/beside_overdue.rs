@@ -91,7 +91,7 @@ async fn what_a_gateway_reports_about_old_payments_of_deleted_orders_needs_nobod
         simulator.ledger().open(trade_no, 1999, "CNY");
         assert!(simulator.ledger().pay(trade_no));
         assert!(returned == 0 || simulator.ledger().return_part(trade_no, returned));
-        simulator.ledger().tells_paid_at(trade_no, age(days));
+        simulator.ledger().set_paid_at(trade_no, age(days));
         let (headers, body) = simulator.alipay_notification(trade_no);
         let taken = world.notifications(&gateways).take("alipay", &headers, &body).await.unwrap();
         assert_eq!(taken, expected, "{trade_no}");

@@ -291,7 +291,7 @@ async fn a_notification_that_is_faster_than_the_commit_comes_again() {
     simulator.ledger().open("order-unknown", 1999, "CNY");
     assert!(simulator.ledger().pay("order-unknown"));
     let long_ago = time::OffsetDateTime::now_utc() - Duration::from_mins(11);
-    simulator.ledger().tells_paid_at("order-unknown", Some(long_ago));
+    simulator.ledger().set_paid_at("order-unknown", Some(long_ago));
     let (headers, body) = simulator.notification("order-unknown");
     assert_eq!(notifications.take("wechat", &headers, &body).await.unwrap(), NotificationOutcome::UnknownOrder);
     assert_eq!(world.number("select count(*) from refunds where state = 'needs_person'").await, 1);

@@ -333,7 +333,7 @@ async fn the_open_trade_of_an_order_that_is_paid_otherwise_is_closed_and_its_mon
     for order in [&twice, &unnumbered] {
         assert!(simulator.ledger().pay(order.id.as_str()));
         let later = time::OffsetDateTime::now_utc() + Duration::from_mins(10);
-        simulator.ledger().tells_paid_at(order.id.as_str(), Some(later));
+        simulator.ledger().set_paid_at(order.id.as_str(), Some(later));
     }
     let (headers, body) = simulator.notification(twice.id.as_str());
     let taken = world.notifications(&gateways(&simulator, impatient())).take("wechat", &headers, &body).await.unwrap();

@@ -130,7 +130,7 @@ async fn forged_stale_and_foreign_notifications_change_nothing() {
     simulator.ledger().pay("of-another-shop");
     // Long enough ago that no commit is to come.
     let long_ago = time::OffsetDateTime::now_utc() - std::time::Duration::from_mins(11);
-    simulator.ledger().tells_paid_at("of-another-shop", Some(long_ago));
+    simulator.ledger().set_paid_at("of-another-shop", Some(long_ago));
     assert_eq!(
         notify(&world, &gateways, simulator.notification("of-another-shop")).await,
         NotificationOutcome::UnknownOrder

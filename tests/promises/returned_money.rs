@@ -74,7 +74,7 @@ async fn a_payment_that_is_older_than_its_order_goes_back_only_if_a_person_decid
     assert!(simulator.ledger().pay(order.id.as_str()));
     world.cancel(&order.id).await.unwrap();
     let before = time::OffsetDateTime::now_utc() - Duration::from_hours(1);
-    simulator.ledger().tells_paid_at(order.id.as_str(), Some(before));
+    simulator.ledger().set_paid_at(order.id.as_str(), Some(before));
     assert_eq!(notify(&world, &simulator, &order).await, credited(&order, PaymentOutcome::Disputed));
     let explained = "select count(*) from refunds where state = 'needs_person' and problem like 'it was made before the order was created%'";
     assert_eq!(world.number(explained).await, 1);
@@ -97,7 +97,7 @@ async fn a_payment_that_is_older_than_its_order_is_no_second_payment() {
     add_trade(&world, &order, "wechat", &own).await;
     assert!(simulator.ledger().pay(order.id.as_str()) && simulator.ledger().pay(&own));
     let before = time::OffsetDateTime::now_utc() - Duration::from_hours(1);
-    simulator.ledger().tells_paid_at(order.id.as_str(), Some(before));
+    simulator.ledger().set_paid_at(order.id.as_str(), Some(before));
     let own_transaction = simulator.ledger().trade(&own).unwrap().transaction_id.unwrap();
     set(&world, &order, &format!("status = 'paid', paid_at = now(), transaction_id = '{own_transaction}'")).await;
     assert_eq!(notify(&world, &simulator, &order).await, credited(&order, PaymentOutcome::Disputed));
@@ -208,7 +208,7 @@ async fn a_second_payment_goes_back_once_the_first_is_known_too() {
     add_trade(&world, &order, "wechat", &second).await;
     assert!(simulator.ledger().pay(order.id.as_str()) && simulator.ledger().pay(&second));
     let before = time::OffsetDateTime::now_utc() - Duration::from_mins(20);
-    simulator.ledger().tells_paid_at(order.id.as_str(), Some(before));
+    simulator.ledger().set_paid_at(order.id.as_str(), Some(before));
     set(&world, &order, "status = 'paid', paid_at = now() - interval '15 minutes'").await;
     for (trade_no, state) in [(second.as_str(), "needs_person"), (order.id.as_str(), "requested")] {
         let (headers, body) = simulator.notification(trade_no);
@@ -256,7 +256,7 @@ async fn a_late_report_about_an_order_that_ended_long_ago_needs_nobody() {
     simulator.ledger().open("SO1", 1999, "CNY");
     assert!(simulator.ledger().pay("SO1"));
     let paid_at = time::OffsetDateTime::now_utc() - Duration::from_hours(24 * 80);
-    simulator.ledger().tells_paid_at("SO1", Some(paid_at));
+    simulator.ledger().set_paid_at("SO1", Some(paid_at));
     let (headers, body) = simulator.alipay_notification("SO1");
     let taken = world.notifications(&gateways(&simulator, impatient())).take("alipay", &headers, &body).await.unwrap();
     assert_eq!(taken, NotificationOutcome::Nothing);

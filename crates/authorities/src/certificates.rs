@@ -12,9 +12,6 @@ const BEGIN: &str = "-----BEGIN ";
 const NOT_FOUND: &str = "it contains no certificate in PEM or DER form";
 
 /// Returns each certificate, or the reason why it cannot be used, which names it.
-///
-/// # Errors
-/// The reason why the whole file cannot be used.
 pub(crate) fn certificates(bytes: &[u8]) -> Result<Vec<Result<CertificateDer<'static>, String>>, String> {
     if bytes.trim_ascii().is_empty() {
         return Err("it is empty".to_owned());

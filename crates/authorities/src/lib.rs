@@ -28,9 +28,6 @@ static INSTALLED: OnceLock<Vec<CertificateDer<'static>>> = OnceLock::new();
 
 impl Authorities {
     /// Reads a file with one or several certificates in PEM form, or one in DER form.
-    ///
-    /// # Errors
-    /// The reason why the file cannot be used: for example, none of its certificates is that of an authority.
     pub fn read(file: &Path) -> Result<Self, String> {
         let bytes = text::read_bytes(file).map_err(|error| error.to_string())?;
         let (mut usable, mut unusable) = (Vec::new(), Vec::new());
@@ -66,9 +63,6 @@ pub fn installed() -> &'static [CertificateDer<'static>] {
 
 /// Creates an HTTP client that trusts the installed authorities and those of the system. If there are none at all, as
 /// on a minimal Debian, the client can still call `http://` URLs. Check the others with [`check_url`].
-///
-/// # Errors
-/// If TLS cannot be initialised, or if a variable names an invalid proxy.
 pub fn http_client(build: impl Fn() -> ClientBuilder) -> Result<Client, Error> {
     build().tls_certs_merge(for_http()).build().or_else(|error| match exist() {
         true => Err(error),
@@ -77,9 +71,6 @@ pub fn http_client(build: impl Fn() -> ClientBuilder) -> Result<Client, Error> {
 }
 
 /// Checks that there are authorities if calls to this URL need them.
-///
-/// # Errors
-/// [`NoAuthorities`].
 pub fn check_url(url: &Url) -> Result<(), NoAuthorities> {
     if url.scheme() == "https" && !exist() { Err(NoAuthorities) } else { Ok(()) }
 }

@@ -98,9 +98,6 @@ const REFUSED_VARIABLES: [&str; 23] = [
 
 impl DatabaseUrl {
     /// Reads the URL, the `PG…` variables of the environment, and the password file.
-    ///
-    /// # Errors
-    /// [`DatabaseError::BadUrl`] names the part or variable that is not valid.
     pub fn parse(url: &SecretString) -> Result<Self, DatabaseError> {
         Self::parse_in(url.expose_secret(), |name| std::env::var(name).ok()).map_err(DatabaseError::BadUrl)
     }

@@ -24,15 +24,14 @@ pub(crate) struct Hooks {
 
 #[derive(Default)]
 struct Received {
-    accepted: u64,
-    refused: u64,
+    counts: HookCounts,
     ids: HashSet<String>,
     /// Part of the shop that handles the events.
     handler: Option<UnboundedSender<Value>>,
 }
 
 /// Number of webhooks that the receiver was sent.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, serde::Serialize)]
 pub struct HookCounts {
     /// Deliveries with a valid signature.
     pub received: u64,
@@ -46,28 +45,23 @@ impl Hooks {
     pub(crate) fn answer(&self, request: &SimRequest) -> Reply {
         let id = verified(request, OffsetDateTime::now_utc().unix_timestamp());
         let mut webhooks = self.received();
-        match id {
-            Some(id) => {
-                webhooks.accepted += 1;
-                if webhooks.ids.insert(id)
-                    && let Some(handler) = &webhooks.handler
-                    && let Ok(event) = serde_json::from_slice(&request.body)
-                {
-                    // A handler that has ended needs no more events.
-                    let _ = handler.send(event);
-                }
-                Reply::json(200, &json!({}))
-            }
-            None => {
-                webhooks.refused += 1;
-                Reply::json(401, &json!({ "error": "the signature is wrong, or old" }))
+        let Some(id) = id else {
+            webhooks.counts.refused += 1;
+            return Reply::json(401, &json!({ "error": "the signature is wrong, or old" }));
+        };
+        webhooks.counts.received += 1;
+        if webhooks.ids.insert(id) {
+            webhooks.counts.events += 1;
+            if let (Some(handler), Ok(event)) = (&webhooks.handler, serde_json::from_slice(&request.body)) {
+                // A handler that has ended needs no more events.
+                let _ = handler.send(event);
             }
         }
+        Reply::json(200, &json!({}))
     }
 
     pub(crate) fn counts(&self) -> HookCounts {
-        let webhooks = self.received();
-        HookCounts { received: webhooks.accepted, events: webhooks.ids.len() as u64, refused: webhooks.refused }
+        self.received().counts
     }
 
     pub(crate) fn events(&self) -> UnboundedReceiver<Value> {
@@ -83,8 +77,7 @@ impl Hooks {
 
 /// Returns the ID of a correctly signed delivery.
 fn verified(request: &SimRequest, now: i64) -> Option<String> {
-    let header = |name: &str| request.headers.get(name)?.to_str().ok();
-    let (id, timestamp) = (header("webhook-id")?, header("webhook-timestamp")?);
+    let (id, timestamp) = (request.header("webhook-id")?, request.header("webhook-timestamp")?);
     let age = now - timestamp.parse::<i64>().ok()?;
     if age.abs() > AGE_MAX_S {
         return None;
@@ -97,5 +90,5 @@ fn verified(request: &SimRequest, now: i64) -> Option<String> {
         let tag = signature.strip_prefix("v1,").and_then(|base64| BASE64.decode(base64.as_bytes()).ok());
         tag.is_some_and(|tag| hmac::verify(&key, &content, &tag).is_ok())
     };
-    header("webhook-signature")?.split(' ').any(is_ours).then(|| id.to_owned())
+    request.header("webhook-signature")?.split(' ').any(is_ours).then(|| id.to_owned())
 }

@@ -22,7 +22,7 @@ pub struct Keys {
 }
 
 /// Key with which the platform signs.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Signer {
     /// The first platform certificate.
     Certificate1,
@@ -46,9 +46,9 @@ impl Signer {
 }
 
 /// Key in the folder `keys/`: name, private key (PKCS#8) and certificate, both in DER form.
-type KeptKey = (&'static str, &'static [u8], Option<&'static [u8]>);
+type BuiltInKey = (&'static str, &'static [u8], Option<&'static [u8]>);
 
-const KEPT_KEYS: [KeptKey; 5] = [
+const BUILT_IN_KEYS: [BuiltInKey; 5] = [
     ("merchant", include_bytes!("../keys/merchant.der"), None),
     ("platform-1", include_bytes!("../keys/platform-1.der"), Some(include_bytes!("../keys/platform-1.crt.der"))),
     ("platform-2", include_bytes!("../keys/platform-2.der"), Some(include_bytes!("../keys/platform-2.crt.der"))),
@@ -65,9 +65,6 @@ const PUBLIC_KEY_INFO: [u8; 24] = [
 
 impl Keys {
     /// Opens a directory of keys, and writes the missing ones.
-    ///
-    /// # Errors
-    /// If the directory cannot be written.
     pub fn in_directory(directory: &Path) -> anyhow::Result<Self> {
         let cannot_create = || format!("cannot create {}", directory.display());
         std::fs::create_dir_all(directory).with_context(cannot_create)?;
@@ -75,13 +72,13 @@ impl Keys {
         let lock = std::fs::File::create(directory.join("lock")).with_context(cannot_create)?;
         lock.lock().with_context(cannot_create)?;
         let keys = Self { directory: directory.to_owned() };
-        for kept in KEPT_KEYS {
-            keys.write_missing(kept)?;
+        for key in BUILT_IN_KEYS {
+            keys.write_missing(key)?;
         }
         Ok(keys)
     }
 
-    fn write_missing(&self, (name, private_key, certificate): KeptKey) -> anyhow::Result<()> {
+    fn write_missing(&self, (name, private_key, certificate): BuiltInKey) -> anyhow::Result<()> {
         if self.key_file(name).exists() {
             return Ok(());
         }
@@ -125,9 +122,6 @@ impl Keys {
     }
 
     /// Returns the name of a key in `Wechatpay-Serial`.
-    ///
-    /// # Errors
-    /// If the certificate cannot be read.
     pub fn serial(&self, signer: Signer) -> anyhow::Result<String> {
         if signer == Signer::PublicKey {
             return Ok(crate::PUBLIC_KEY_ID.to_owned());

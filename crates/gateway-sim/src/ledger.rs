@@ -10,11 +10,11 @@ use crate::{Call, Mishap};
 /// Trades and refunds of the gateway in their true state, which its responses may hide.
 #[derive(Debug, Default)]
 pub struct Ledger {
-    books: Mutex<Books>,
+    entries: Mutex<Entries>,
 }
 
 #[derive(Debug, Default)]
-struct Books {
+struct Entries {
     trades: HashMap<String, TradeEntry>,
     refunds: BTreeMap<String, RefundEntry>,
 }
@@ -82,7 +82,7 @@ fn next_transaction_id() -> String {
 impl Ledger {
     /// Opens a trade that waits for its payment. An existing trade stays unchanged.
     pub fn open(&self, trade_no: &str, amount_minor: i64, currency: &str) {
-        self.books().trades.entry(trade_no.to_owned()).or_insert_with(|| TradeEntry {
+        self.entries().trades.entry(trade_no.to_owned()).or_insert_with(|| TradeEntry {
             state: State::NotPaid,
             amount_minor,
             currency: currency.to_owned(),
@@ -97,30 +97,24 @@ impl Ledger {
 
     /// Plans a mishap for a call about an existing trade.
     pub fn plan(&self, trade_no: &str, call: Call, mishap: Mishap) {
-        if let Some(trade) = self.books().trades.get_mut(trade_no) {
-            trade.plan.push((call, mishap));
-        }
+        self.change(trade_no, |trade| trade.plan.push((call, mishap)));
     }
 
     /// Removes the planned mishaps of a trade.
     pub fn forget_plan(&self, trade_no: &str) {
-        if let Some(trade) = self.books().trades.get_mut(trade_no) {
-            trade.plan.clear();
-        }
+        self.change(trade_no, |trade| trade.plan.clear());
     }
 
     /// Moves a trade to another application.
     pub fn set_application(&self, trade_no: &str, application: &str) {
-        if let Some(trade) = self.books().trades.get_mut(trade_no) {
-            trade.application = Some(application.to_owned());
-        }
+        self.change(trade_no, |trade| trade.application = Some(application.to_owned()));
     }
 
     /// Returns the trades of a combined payment.
     pub(crate) fn parts_of(&self, combined: &str) -> BTreeMap<String, TradeEntry> {
         let prefix = format!("combined:{combined}:");
-        let books = self.books();
-        let parts = books.trades.iter().filter(|(number, _)| number.starts_with(&prefix));
+        let entries = self.entries();
+        let parts = entries.trades.iter().filter(|(number, _)| number.starts_with(&prefix));
         parts.map(|(number, trade)| (number.clone(), trade.clone())).collect()
     }
 
@@ -135,8 +129,8 @@ impl Ledger {
     }
 
     fn pay_one(&self, trade_no: &str) -> bool {
-        let mut books = self.books();
-        let Some(trade) = books.trades.get_mut(trade_no).filter(|trade| trade.state == State::NotPaid) else {
+        let mut entries = self.entries();
+        let Some(trade) = entries.trades.get_mut(trade_no).filter(|trade| trade.state == State::NotPaid) else {
             return false;
         };
         trade.state = State::Paid;
@@ -148,8 +142,8 @@ impl Ledger {
     /// Returns a part of a payment by hand, as in the gateway's console for merchants. Returns true if so much was
     /// left.
     pub fn return_part(&self, trade_no: &str, amount_minor: i64) -> bool {
-        let mut books = self.books();
-        let trade = books.trades.get_mut(trade_no).filter(|trade| trade.state == State::Paid);
+        let mut entries = self.entries();
+        let trade = entries.trades.get_mut(trade_no).filter(|trade| trade.state == State::Paid);
         let Some(trade) = trade.filter(|trade| trade.returned_minor + amount_minor < trade.amount_minor) else {
             return false;
         };
@@ -159,48 +153,44 @@ impl Ledger {
 
     /// Returns a whole payment by hand.
     pub fn return_whole(&self, trade_no: &str) {
-        if let Some(trade) = self.books().trades.get_mut(trade_no).filter(|trade| trade.state == State::Paid) {
+        if let Some(trade) = self.entries().trades.get_mut(trade_no).filter(|trade| trade.state == State::Paid) {
             trade.state = State::Refunded;
         }
     }
 
     /// Sets the time of the payment that the gateway reports. `None` means that it reports none.
-    pub fn tells_paid_at(&self, trade_no: &str, at: Option<OffsetDateTime>) {
-        if let Some(trade) = self.books().trades.get_mut(trade_no) {
-            trade.paid_at = at;
-        }
+    pub fn set_paid_at(&self, trade_no: &str, at: Option<OffsetDateTime>) {
+        self.change(trade_no, |trade| trade.paid_at = at);
     }
 
     /// Pays a trade although it is closed, which no gateway should allow, but some do.
     pub fn pay_closed(&self, trade_no: &str) {
-        if let Some(trade) = self.books().trades.get_mut(trade_no) {
-            trade.state = State::NotPaid;
-        }
+        self.change(trade_no, |trade| trade.state = State::NotPaid);
         self.pay(trade_no);
     }
 
     /// Returns a trade in its current state.
     #[must_use]
     pub fn trade(&self, trade_no: &str) -> Option<TradeEntry> {
-        self.books().trades.get(trade_no).cloned()
+        self.entries().trades.get(trade_no).cloned()
     }
 
     /// Returns all trades by number.
     #[must_use]
     pub fn trades(&self) -> BTreeMap<String, TradeEntry> {
-        self.books().trades.clone().into_iter().collect()
+        self.entries().trades.clone().into_iter().collect()
     }
 
     /// Returns all refunds by number.
     #[must_use]
     pub fn refunds(&self) -> BTreeMap<String, RefundEntry> {
-        self.books().refunds.clone()
+        self.entries().refunds.clone()
     }
 
     /// Counts a call, and returns the mishaps that are planned for it.
     pub(crate) fn called(&self, trade_no: &str, kind: fn(u32) -> Call) -> Vec<Mishap> {
-        let mut books = self.books();
-        let Some(trade) = books.trades.get_mut(trade_no) else { return Vec::new() };
+        let mut entries = self.entries();
+        let Some(trade) = entries.trades.get_mut(trade_no) else { return Vec::new() };
         let place = match kind(0) {
             Call::Query(_) => 0,
             Call::Close(_) => 1,
@@ -214,8 +204,8 @@ impl Ledger {
 
     /// Closes an unpaid trade. Returns the state before, or `None` if the trade does not exist.
     pub fn close(&self, trade_no: &str) -> Option<State> {
-        let mut books = self.books();
-        let trade = books.trades.get_mut(trade_no)?;
+        let mut entries = self.entries();
+        let trade = entries.trades.get_mut(trade_no)?;
         let before = trade.state;
         if before == State::NotPaid {
             trade.state = State::Closed;
@@ -225,13 +215,13 @@ impl Ledger {
 
     /// Returns the number of the trade that a refund belongs to.
     pub(crate) fn trade_of(&self, refund_no: &str) -> Option<String> {
-        self.books().refunds.get(refund_no).map(|refund| refund.trade_no.clone())
+        self.entries().refunds.get(refund_no).map(|refund| refund.trade_no.clone())
     }
 
     /// Returns the number of the trade with this payment.
     pub(crate) fn trade_with(&self, transaction_id: &str) -> Option<String> {
-        let books = self.books();
-        let mut trades = books.trades.iter();
+        let entries = self.entries();
+        let mut trades = entries.trades.iter();
         trades.find(|(_, trade)| trade.transaction_id.as_deref() == Some(transaction_id)).map(|(no, _)| no.clone())
     }
 
@@ -245,13 +235,13 @@ impl Ledger {
         status: &str,
         reason: &str,
     ) -> Result<RefundEntry, String> {
-        let mut books = self.books();
-        if let Some(refund) = books.refunds.get_mut(refund_no) {
+        let mut entries = self.entries();
+        if let Some(refund) = entries.refunds.get_mut(refund_no) {
             refund.requests += 1;
             let same = refund.trade_no == trade_no && refund.amount_minor == amount_minor;
             return if same { Ok(refund.clone()) } else { Err("the number belongs to another refund".to_owned()) };
         }
-        let trade = books.trades.get_mut(trade_no).ok_or("there is no such trade")?;
+        let trade = entries.trades.get_mut(trade_no).ok_or("there is no such trade")?;
         if trade.state != State::Paid || trade.amount_minor - trade.returned_minor != amount_minor {
             return Err(format!("a trade that is {:?} cannot be refunded like this", trade.state));
         }
@@ -263,21 +253,28 @@ impl Ledger {
             requests: 1,
             reason: reason.to_owned(),
         };
-        books.refunds.insert(refund_no.to_owned(), refund.clone());
+        entries.refunds.insert(refund_no.to_owned(), refund.clone());
         Ok(refund)
     }
 
     /// Returns a refund. A refund in progress is completed by the query.
     pub(crate) fn query_refund(&self, refund_no: &str) -> Option<RefundEntry> {
-        let mut books = self.books();
-        let refund = books.refunds.get_mut(refund_no)?;
+        let mut entries = self.entries();
+        let refund = entries.refunds.get_mut(refund_no)?;
         if refund.status == "PROCESSING" {
             refund.status = "SUCCESS".to_owned();
         }
         Some(refund.clone())
     }
 
-    fn books(&self) -> MutexGuard<'_, Books> {
-        self.books.lock().unwrap_or_else(PoisonError::into_inner)
+    /// Changes a trade, if it exists.
+    fn change(&self, trade_no: &str, change: impl FnOnce(&mut TradeEntry)) {
+        if let Some(trade) = self.entries().trades.get_mut(trade_no) {
+            change(trade);
+        }
+    }
+
+    fn entries(&self) -> MutexGuard<'_, Entries> {
+        self.entries.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -21,6 +21,13 @@ pub(crate) struct Reply {
     pub(crate) drip: Option<Duration>,
 }
 
+impl SimRequest {
+    /// Returns a header, or `None` if it is missing or not text.
+    pub(crate) fn header(&self, name: &str) -> Option<&str> {
+        self.headers.get(name)?.to_str().ok()
+    }
+}
+
 impl Reply {
     pub(crate) fn json(status: u16, body: &serde_json::Value) -> Self {
         Self::new(status, body.to_string().into_bytes()).with("content-type", "application/json")

@@ -37,9 +37,6 @@ const REQUEST_BYTES_MAX: usize = 64 * 1024;
 
 impl Simulator {
     /// Starts serving on this port of 127.0.0.1; 0 chooses a free one.
-    ///
-    /// # Errors
-    /// If the port is in use, or the keys are not valid.
     pub async fn start(port: u16, keys: Keys) -> anyhow::Result<Self> {
         let shared = Arc::new(Shared::new(keys)?);
         let listener = TcpListener::bind(("127.0.0.1", port)).await.with_context(|| format!("port {port}"))?;

@@ -13,7 +13,7 @@ use crate::{Call, Mishap, SERVICE_KEY, State};
 
 /// Returns the response to a call. `None` closes the connection.
 pub(crate) async fn answer(state: &Shared, request: &SimRequest, path: &[&str]) -> Option<Reply> {
-    if !is_signed(request) || !state.is_first(header(request, "overdue-nonce")) {
+    if !is_signed(request) || !state.is_first(request.header("overdue-nonce").unwrap_or_default()) {
         return Some(signed(request, 401, &json!({ "code": "bad_signature" })));
     }
     match state.knobs().outage.clone() {
@@ -42,13 +42,7 @@ pub(crate) async fn answer(state: &Shared, request: &SimRequest, path: &[&str]) 
             let amount = body["amount_minor"].as_i64().unwrap_or(0);
             let forgets = state.ledger.called(&trade_no, Call::Refund).contains(&Mishap::ForgetRefund);
             let number = if forgets { uuid::Uuid::now_v7().to_string() } else { refund_no.clone() };
-            match state.ledger.refund(
-                &number,
-                &trade_no,
-                amount,
-                "PROCESSING",
-                body["reason"].as_str().unwrap_or_default(),
-            ) {
+            match state.ledger.refund(&number, &trade_no, amount, "PROCESSING", &text("reason")) {
                 Ok(_) => (202, refund(&refund_no, "processing")),
                 Err(message) => (409, json!({ "code": "refund_refused", "message": message })),
             }
@@ -146,7 +140,7 @@ pub(crate) fn notification(state: &Shared, trade_no: &str) -> (HeaderMap, Vec<u8
 
 /// Returns a signed response. Its signature covers the nonce of the request.
 fn signed(request: &SimRequest, status: u16, body: &Value) -> Reply {
-    let nonce = header(request, "overdue-nonce");
+    let nonce = request.header("overdue-nonce").unwrap_or_default();
     let mut reply = Reply::json(status, body);
     reply.headers.extend(signature_headers(&format!("{status} {nonce}"), &reply.body));
     reply
@@ -160,7 +154,7 @@ fn signature_headers(first: &str, body: &[u8]) -> [(&'static str, String); 3] {
 }
 
 fn is_signed(request: &SimRequest) -> bool {
-    let header = |name: &str| header(request, name);
+    let header = |name: &str| request.header(name).unwrap_or_default();
     let signed_at: i64 = header("overdue-timestamp").parse().unwrap_or(0);
     if OffsetDateTime::now_utc().unix_timestamp().abs_diff(signed_at) >= 300 {
         return false;
@@ -169,10 +163,6 @@ fn is_signed(request: &SimRequest) -> bool {
     let message = message(&first, header("overdue-timestamp"), header("overdue-nonce"), &request.body);
     let signature = BASE64.decode(header("overdue-signature").as_bytes()).unwrap_or_default();
     header("overdue-key-id") == SERVICE_KEY.0 && hmac::verify(&key(), &message, &signature).is_ok()
-}
-
-fn header<'a>(request: &'a SimRequest, name: &str) -> &'a str {
-    request.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
 }
 
 fn key() -> hmac::Key {

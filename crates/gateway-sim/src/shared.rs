@@ -27,7 +27,7 @@ pub(crate) struct Shared {
     pub(crate) hooks: Hooks,
     pub(crate) keys: Keys,
     pub(crate) merchant_public_key: Vec<u8>,
-    signers: HashMap<&'static str, (String, RsaKeyPair)>,
+    signers: HashMap<Signer, (String, RsaKeyPair)>,
     knobs: Mutex<Knobs>,
     calls: AtomicU64,
     in_flight: AtomicU64,
@@ -47,18 +47,11 @@ pub(crate) struct Knobs {
     pub(crate) outage: Option<Mishap>,
 }
 
-const SIGNERS: [(&str, Signer); 4] = [
-    ("certificate 1", Signer::Certificate1),
-    ("certificate 2", Signer::Certificate2),
-    ("public key", Signer::PublicKey),
-    ("unknown", Signer::Unknown),
-];
-
 impl Shared {
     pub(crate) fn new(keys: Keys) -> anyhow::Result<Self> {
         let mut signers = HashMap::new();
-        for (name, signer) in SIGNERS {
-            signers.insert(name, (keys.serial(signer)?, keys.sign_with(signer)?));
+        for signer in [Signer::Certificate1, Signer::Certificate2, Signer::PublicKey, Signer::Unknown] {
+            signers.insert(signer, (keys.serial(signer)?, keys.sign_with(signer)?));
         }
         Ok(Self {
             ledger: Ledger::default(),
@@ -90,8 +83,7 @@ impl Shared {
 
     /// Returns a key and its name in `Wechatpay-Serial`.
     pub(crate) fn signer(&self, signer: Signer) -> &(String, RsaKeyPair) {
-        let name = SIGNERS.iter().find(|(_, known)| *known == signer).map_or("", |(name, _)| name);
-        &self.signers[name]
+        &self.signers[&signer]
     }
 
     /// Counts a call, and delays it according to the knobs.

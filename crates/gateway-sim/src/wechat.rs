@@ -1,18 +1,18 @@
 //! Simulation of WeChat Pay v3, as far as Overdue uses it.
 
+mod signing;
+
 use std::time::Duration;
 
-use data_encoding::BASE64;
 use http::{HeaderMap, Method};
-use ring::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use serde_json::{Value, json};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-use crate::keys::{is_signed_by, sign};
+use self::signing::{check_signature, encrypted, refused, signed};
 use crate::message::{Reply, SimRequest};
 use crate::shared::{Shared, header_map};
-use crate::{API_V3_KEY, APPID, Call, MCHID, MERCHANT_SERIAL, Mishap, Signer, State, TradeEntry};
+use crate::{APPID, Call, MCHID, Mishap, RefundEntry, Signer, State, TradeEntry};
 
 /// Returns the response to a call. `None` closes the connection.
 pub(crate) async fn answer(state: &Shared, request: &SimRequest, path: &[&str]) -> Option<Reply> {
@@ -65,7 +65,7 @@ pub(crate) async fn answer(state: &Shared, request: &SimRequest, path: &[&str]) 
         }
         (Method::GET, ["v3", "refund", "domestic", "refunds", refund_no]) => {
             let trade_no = state.ledger.trade_of(refund_no).unwrap_or_default();
-            let query = |_: &[Mishap]| query_refund(state, refund_no);
+            let query = |_: &[Mishap]| describe_refund(state, refund_no, state.ledger.query_refund(refund_no));
             attempt(state, &trade_no, "refund query", Call::RefundQuery, query).await
         }
         _ => Some(Reply::new(404, Vec::new())),
@@ -130,10 +130,8 @@ async fn attempt(
 }
 
 fn query(state: &Shared, trade_no: &str, mishaps: &[Mishap]) -> Done {
-    let Some(mut trade) = state.ledger.trade(trade_no) else { return Done::Error(404, "ORDER_NOT_EXIST") };
-    if mishaps.contains(&Mishap::NotExist) {
-        return Done::Error(404, "ORDER_NOT_EXIST");
-    }
+    let trade = state.ledger.trade(trade_no).filter(|_| !mishaps.contains(&Mishap::NotExist));
+    let Some(mut trade) = trade else { return Done::Error(404, "ORDER_NOT_EXIST") };
     if mishaps.contains(&Mishap::StaleRead) {
         trade = TradeEntry { state: State::NotPaid, transaction_id: None, paid_at: None, ..trade };
     }
@@ -217,17 +215,12 @@ fn refund(state: &Shared, refund_no: &str, trade_no: &str, (amount, reason): (i6
     }
     let status = if mishaps.contains(&Mishap::Abnormal) { "ABNORMAL" } else { "PROCESSING" };
     match state.ledger.refund(refund_no, trade_no, amount, status, reason) {
-        Ok(_) => query_body(state, refund_no, false),
+        Ok(refund) => describe_refund(state, refund_no, Some(refund)),
         Err(_) => Done::Error(400, "INVALID_REFUND"),
     }
 }
 
-fn query_refund(state: &Shared, refund_no: &str) -> Done {
-    query_body(state, refund_no, true)
-}
-
-fn query_body(state: &Shared, refund_no: &str, progress: bool) -> Done {
-    let refund = if progress { state.ledger.query_refund(refund_no) } else { state.ledger.refunds().remove(refund_no) };
+fn describe_refund(state: &Shared, refund_no: &str, refund: Option<RefundEntry>) -> Done {
     let Some(refund) = refund else { return Done::Error(404, "RESOURCE_NOT_EXISTS") };
     let body = json!({
         "refund_id": format!("5000{refund_no}"), "out_refund_no": refund_no, "out_trade_no": refund.trade_no,
@@ -240,8 +233,8 @@ fn query_body(state: &Shared, refund_no: &str, progress: bool) -> Done {
 
 fn transaction(trade_no: &str, trade: &TradeEntry) -> Value {
     let mut body = json!({
-        "mchid": MCHID, "appid": trade.application.as_deref().unwrap_or(APPID), "out_trade_no": trade_no, "trade_state": state_name(trade),
-        "trade_state_desc": "simulated",
+        "mchid": MCHID, "appid": trade.application.as_deref().unwrap_or(APPID), "out_trade_no": trade_no,
+        "trade_state": state_name(trade), "trade_state_desc": "simulated",
         "amount": { "total": trade.amount_minor, "currency": trade.currency },
     });
     if let (Some(id), Some(at)) = (&trade.transaction_id, trade.paid_at) {
@@ -299,80 +292,6 @@ fn envelope(state: &Shared, event_type: &str, about: &str, resource: &Value) -> 
     });
     let reply = signed(state, 200, Some(body), &[]);
     (header_map(&reply.headers), reply.body)
-}
-
-fn encrypted(plain: &[u8], associated_data: &str) -> Value {
-    let nonce = &uuid::Uuid::now_v7().simple().to_string()[20..32];
-    let mut data = plain.to_vec();
-    let key = UnboundKey::new(&AES_256_GCM, API_V3_KEY.as_bytes()).map(LessSafeKey::new);
-    let nonce_bytes = Nonce::try_assume_unique_for_key(nonce.as_bytes());
-    if let (Ok(key), Ok(nonce)) = (key, nonce_bytes) {
-        let _ = key.seal_in_place_append_tag(nonce, Aad::from(associated_data.as_bytes()), &mut data);
-    }
-    json!({
-        "algorithm": "AEAD_AES_256_GCM", "nonce": nonce, "associated_data": associated_data,
-        "ciphertext": BASE64.encode(&data),
-    })
-}
-
-/// Returns a response with its signature, or with the planned defects.
-fn signed(state: &Shared, status: u16, body: Option<Value>, mishaps: &[Mishap]) -> Reply {
-    let body = body.map_or_else(Vec::new, |body| body.to_string().into_bytes());
-    let age = if mishaps.contains(&Mishap::Stale) { 600 } else { 0 };
-    let timestamp = (OffsetDateTime::now_utc().unix_timestamp() - age).to_string();
-    let nonce = uuid::Uuid::now_v7().simple().to_string();
-    let unknown = mishaps.contains(&Mishap::UnknownKey);
-    let (serial, key) = state.signer(if unknown { Signer::Unknown } else { state.knobs().signer });
-    let mut message = format!("{timestamp}\n{nonce}\n").into_bytes();
-    message.extend_from_slice(&body);
-    message.push(b'\n');
-    if mishaps.contains(&Mishap::BadSignature) {
-        message.push(b'!');
-    }
-    let mut signature = sign(key, &message);
-    if mishaps.contains(&Mishap::Probe) {
-        signature = format!("WECHATPAY/SIGNTEST/{signature}");
-    }
-    let reply = Reply::new(status, body).with("content-type", "application/json");
-    if mishaps.contains(&Mishap::Unsigned) {
-        return reply;
-    }
-    reply
-        .with("wechatpay-timestamp", timestamp)
-        .with("wechatpay-nonce", nonce)
-        .with("wechatpay-serial", serial)
-        .with("wechatpay-signature", signature)
-}
-
-/// Returns an error. The gateway signs errors as well.
-fn refused(state: &Shared, status: u16, code: &str, message: &str, mishaps: &[Mishap]) -> Reply {
-    signed(state, status, Some(json!({ "code": code, "message": message })), mishaps)
-}
-
-/// Checks the header `Authorization: WECHATPAY2-SHA256-RSA2048
-/// mchid="…",nonce_str="…",timestamp="…",serial_no="…",signature="…"`.
-fn check_signature(state: &Shared, request: &SimRequest) -> Result<(), &'static str> {
-    let header = request.headers.get("authorization").and_then(|value| value.to_str().ok()).ok_or("not signed")?;
-    let fields = header.strip_prefix("WECHATPAY2-SHA256-RSA2048 ").ok_or("another scheme")?;
-    let field = |name: &str| {
-        let mut fields = fields.split("\",");
-        let value = fields.find_map(|field| field.strip_prefix(name)?.strip_prefix("=\""));
-        value.map(|value| value.trim_end_matches('"')).ok_or("a field is missing")
-    };
-    if field("mchid")? != MCHID || field("serial_no")? != MERCHANT_SERIAL {
-        return Err("another merchant");
-    }
-    let timestamp = field("timestamp")?;
-    let age = timestamp.parse::<i64>().map_or(u64::MAX, |at| OffsetDateTime::now_utc().unix_timestamp().abs_diff(at));
-    if age > 300 {
-        return Err("stale");
-    }
-    let path_and_query = request.uri.path_and_query().map_or("/", |path| path.as_str());
-    let mut message =
-        format!("{}\n{path_and_query}\n{timestamp}\n{}\n", request.method, field("nonce_str")?).into_bytes();
-    message.extend_from_slice(&request.body);
-    message.push(b'\n');
-    if is_signed_by(&state.merchant_public_key, &message, field("signature")?) { Ok(()) } else { Err("wrong") }
 }
 
 fn now_text() -> String {

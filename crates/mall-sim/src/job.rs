@@ -31,9 +31,6 @@ pub enum OrderState {
 impl Mall {
     /// Runs the job once: closes the orders that have waited for so many seconds, and returns their IDs. As such jobs
     /// are, it queries no gateway, and has forgotten a kind of orders: those of flash sales.
-    ///
-    /// # Errors
-    /// [`sqlx::Error`] if the database refuses it.
     pub async fn run_job(&self, waited_s: u32) -> Result<Vec<u64>, sqlx::Error> {
         let find = "select cast(id as unsigned) from oms_order
                     where status = 0 and order_type = 0 and create_time <= now() - interval ? second";
@@ -48,18 +45,12 @@ impl Mall {
     }
 
     /// Returns true if orders wait that the job will close.
-    ///
-    /// # Errors
-    /// [`sqlx::Error`] if the database cannot be queried.
     pub async fn has_orders_for_job(&self) -> Result<bool, sqlx::Error> {
         let count = sqlx::query_scalar::<_, i64>("select count(*) from oms_order where status = 0 and order_type = 0");
         Ok(count.fetch_one(&self.pool).await? > 0)
     }
 
     /// Returns all orders.
-    ///
-    /// # Errors
-    /// [`sqlx::Error`] if the database cannot be queried.
     pub async fn orders(&self, timeouts: Timeouts) -> Result<Vec<StoredOrder>, sqlx::Error> {
         let rows: Vec<(u64, String, i32, i64, i64)> = sqlx::query_as(
             "select cast(id as unsigned), order_sn, status,

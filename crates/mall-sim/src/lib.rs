@@ -1,15 +1,15 @@
 //! Simulated shop with the tables of macrozheng/mall in MySQL or MariaDB, for the demo. Begin with [`Mall`]. `orders`
-//! has the shop's own code, `job` its cron job, and `books` compares its tables.
+//! has the shop's own code, `job` its cron job, and `reconciliation` compares its tables.
 //!
 //! The shop shares no code with Overdue, which closes its orders.
 
-mod books;
 mod job;
 mod mall;
 mod orders;
+mod reconciliation;
 mod retry;
 
-pub use books::{Books, Counts, Timeouts};
 pub use job::{OrderState, StoredOrder};
 pub use mall::{Mall, Opening};
 pub use orders::{Line, NewOrder};
+pub use reconciliation::{Counts, Reconciliation, Timeouts};

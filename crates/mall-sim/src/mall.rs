@@ -43,9 +43,6 @@ pub struct Opening {
 
 impl Mall {
     /// Connects to the database of the shop.
-    ///
-    /// # Errors
-    /// [`sqlx::Error`] if that fails.
     pub async fn connect(options: MySqlConnectOptions) -> Result<Self, sqlx::Error> {
         let options = options.timezone(Some("+08:00".to_owned())).disable_statement_logging();
         let pool = MySqlPoolOptions::new().max_connections(CONNECTIONS).acquire_timeout(CONNECT_MAX);
@@ -58,9 +55,6 @@ impl Mall {
     }
 
     /// Returns true if the database has no tables yet.
-    ///
-    /// # Errors
-    /// [`sqlx::Error`] if the database cannot be queried.
     pub async fn is_empty(&self) -> Result<bool, sqlx::Error> {
         let tables: i64 =
             sqlx::query_scalar("select count(*) from information_schema.tables where table_schema = database()")
@@ -70,9 +64,6 @@ impl Mall {
     }
 
     /// Creates the tables.
-    ///
-    /// # Errors
-    /// [`sqlx::Error`] if the database refuses a statement.
     pub async fn open(&self, opening: &Opening) -> Result<(), sqlx::Error> {
         let Opening { skus, pieces, coupons, last_id } = opening;
         let values = |rows: Vec<String>| rows.join(", ");
@@ -94,9 +85,6 @@ impl Mall {
     }
 
     /// Deletes the tables.
-    ///
-    /// # Errors
-    /// [`sqlx::Error`] if the database refuses that.
     pub async fn delete_tables(&self) -> Result<(), sqlx::Error> {
         let names: Vec<&str> = tables().collect();
         let delete = format!("drop table if exists {}", names.join(", "));

@@ -45,34 +45,23 @@ struct WaitingOrder {
 }
 
 impl Mall {
-    /// Creates an order and reserves its stock. Returns the ID of the order.
-    ///
-    /// # Errors
-    /// [`sqlx::Error`] if the database refuses it. `RowNotFound` means that stock, coupons or points are used up.
+    /// Creates an order and reserves its stock. Returns the ID of the order. `RowNotFound` means that stock, coupons or
+    /// points are used up.
     pub async fn create_order(&self, order: &NewOrder) -> Result<u64, sqlx::Error> {
         repeated(|| self.try_to_create(order)).await
     }
 
     /// Records a payment, and takes the stock. Returns false if the order does not wait for it.
-    ///
-    /// # Errors
-    /// [`sqlx::Error`] if the database refuses it.
     pub async fn record_payment(&self, id: u64) -> Result<bool, sqlx::Error> {
         repeated(|| self.try_to_record_payment(id)).await
     }
 
     /// Cancels an order as its customer, and releases its stock. Returns false if the order does not wait any more.
-    ///
-    /// # Errors
-    /// [`sqlx::Error`] if the database refuses it.
     pub async fn cancel(&self, id: u64) -> Result<bool, sqlx::Error> {
         repeated(|| self.try_to_cancel(id)).await
     }
 
     /// Returns true if an order waits for its payment.
-    ///
-    /// # Errors
-    /// [`sqlx::Error`] if the database cannot be queried.
     pub async fn is_waiting(&self, id: u64) -> Result<bool, sqlx::Error> {
         let waiting: i64 = sqlx::query_scalar("select count(*) from oms_order where id = ? and status = 0")
             .bind(id)

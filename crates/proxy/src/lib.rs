@@ -11,20 +11,17 @@ use url::{Host, Url};
 /// Pair of HTTP clients: one without a proxy for addresses of this machine, and one for all others.
 #[derive(Debug)]
 pub struct HttpClient {
-    here: Client,
-    elsewhere: Client,
+    local: Client,
+    remote: Client,
     proxies: Box<Matcher>,
 }
 
 impl HttpClient {
     /// Creates both clients from the settings in `build`.
-    ///
-    /// # Errors
-    /// If TLS cannot be initialised, or if a variable names an invalid proxy.
     pub fn new(build: impl Fn() -> ClientBuilder) -> Result<Self, Error> {
         Ok(Self {
-            here: authorities::http_client(|| build().no_proxy())?,
-            elsewhere: authorities::http_client(&build)?,
+            local: authorities::http_client(|| build().no_proxy())?,
+            remote: authorities::http_client(&build)?,
             proxies: Box::new(Matcher::from_env()),
         })
     }
@@ -32,12 +29,12 @@ impl HttpClient {
     /// Returns the client for this URL.
     #[must_use]
     pub fn to(&self, url: &Url) -> &Client {
-        if is_local(url) { &self.here } else { &self.elsewhere }
+        if is_local(url) { &self.local } else { &self.remote }
     }
 
     /// Returns a suffix for error messages about calls to this URL: it names the proxy, or is empty if none is used.
     #[must_use]
-    pub fn way_to(&self, url: &Url) -> String {
+    pub fn proxy_note(&self, url: &Url) -> String {
         let proxy = url.as_str().parse().ok().filter(|_| !is_local(url)).and_then(|uri| self.proxies.intercept(&uri));
         proxy.map_or_else(String::new, |proxy| {
             let host = proxy.uri().authority().map_or_else(|| proxy.uri().to_string(), ToString::to_string);
@@ -47,9 +44,6 @@ impl HttpClient {
 }
 
 /// Returns a blocking client for this URL. It must not be used in a task of tokio.
-///
-/// # Errors
-/// The errors of [`HttpClient::new`].
 #[cfg(feature = "blocking")]
 pub fn blocking_client_to(url: &Url, timeout: std::time::Duration) -> Result<reqwest::blocking::Client, Error> {
     let client = reqwest::blocking::Client::builder().timeout(timeout);
@@ -66,7 +60,7 @@ pub fn blocking_client_to(url: &Url, timeout: std::time::Duration) -> Result<req
 pub fn is_local(url: &Url) -> bool {
     let can_be_bound = |address: IpAddr| UdpSocket::bind((address, 0)).is_ok();
     // 192.0.2.1 is reserved for documentation, so no machine has it. If it can be bound, every address can
-    // (`ip_nonlocal_bind`), and the check says nothing.
+    // (`ip_nonlocal_bind`), and the check proves nothing.
     let is_own = |address: IpAddr| {
         address.is_loopback() || (can_be_bound(address) && !can_be_bound(Ipv4Addr::new(192, 0, 2, 1).into()))
     };

@@ -8,6 +8,7 @@ use secrecy::{ExposeSecret, SecretString};
 use serde::Serialize;
 use url::Url;
 
+use crate::signature::with_signature;
 use crate::{Environment, Secrets, hmac_signature, json_request};
 
 /// Rule of a contract, with the result of checking it.
@@ -39,8 +40,8 @@ pub enum Verdict {
 impl Check {
     /// Creates a check from its result.
     #[must_use]
-    pub fn of(name: &str, rule: &str, kept: Result<(), String>) -> Self {
-        let verdict = kept.map_or_else(Verdict::Failed, |()| Verdict::Passed);
+    pub fn of(name: &str, rule: &str, outcome: Result<(), String>) -> Self {
+        let verdict = outcome.map_or_else(Verdict::Failed, |()| Verdict::Passed);
         Self { name: name.to_owned(), rule: rule.to_owned(), verdict }
     }
 }
@@ -92,18 +93,12 @@ pub struct Answer {
 }
 
 impl Caller {
-    /// Makes a call.
-    ///
-    /// # Errors
-    /// A description of the reason why there was no response.
+    /// Makes a call. The error describes why there was no response.
     pub async fn call(&self, method: &Method, path: &str, body: &[u8], defect: &Defect) -> Result<Answer, String> {
         self.call_once(method, path, body, defect, None).await
     }
 
-    /// Makes a call with an idempotency key.
-    ///
-    /// # Errors
-    /// A description of the reason why there was no response.
+    /// Makes a call with an idempotency key. The error describes why there was no response.
     pub async fn call_once(
         &self,
         method: &Method,
@@ -134,11 +129,7 @@ impl Caller {
         let key_id = if *defect == Defect::OtherKeyId { "another" } else { &self.key_id };
         if *defect != Defect::Unsigned {
             let signature = hmac_signature(signing_secret, &first, &timestamp, &nonce, signed_body);
-            request = request
-                .header("Overdue-Key-Id", key_id)
-                .header("Overdue-Timestamp", timestamp)
-                .header("Overdue-Nonce", &nonce)
-                .header("Overdue-Signature", signature);
+            request = with_signature(request, key_id, &timestamp, &nonce, &signature);
         }
         let request = request.body(body.to_vec()).map_err(|error| text(&error))?;
         let response = self.environment.transport.send(request).await.map_err(|fault| text(&fault))?;
@@ -175,11 +166,8 @@ pub async fn signature_checks(caller: &Caller, method: &Method, path: &str, body
         }
         refused(caller.call(method, path, body, &nonce).await)
     };
-    checks.push(Check::of(
-        "replayed",
-        "a request with a nonce that was used before is rejected with 401",
-        replayed.await,
-    ));
+    let rule = "a request with a nonce that was used before is rejected with 401";
+    checks.push(Check::of("replayed", rule, replayed.await));
     let bound = async {
         let answer = caller.call(method, path, body, &Defect::None).await?;
         if answer.status != accepted {
@@ -187,11 +175,8 @@ pub async fn signature_checks(caller: &Caller, method: &Method, path: &str, body
         }
         answer.signed.map(drop)
     };
-    checks.push(Check::of(
-        "answer_signed",
-        "the signature of a response covers its status, the nonce of the request and the body",
-        bound.await,
-    ));
+    let rule = "the signature of a response covers its status, the nonce of the request and the body";
+    checks.push(Check::of("answer_signed", rule, bound.await));
     // The requests mostly fall within one second, so a service that uses the time as a nonce fails.
     let each_new = async {
         let mut nonces = HashSet::new();
@@ -229,9 +214,6 @@ pub async fn every_path_check(caller: &Caller, calls: &[(String, String)]) -> Ch
 }
 
 /// Checks that a value in a response is one of the expected ones.
-///
-/// # Errors
-/// A description with both.
 pub fn is(what: &str, found: &str, expected: &[&str]) -> Result<(), String> {
     if expected.contains(&found) {
         Ok(())

@@ -25,9 +25,6 @@ pub struct Environment {
 
 impl Environment {
     /// Returns the real environment: HTTP, the system's clock and random nonces.
-    ///
-    /// # Errors
-    /// A message if TLS cannot be initialised.
     pub fn system(call_timeout: Duration) -> Result<Self, String> {
         let transport = Arc::new(HttpTransport::new(call_timeout)?);
         Ok(Self { transport, clock: Arc::new(SystemClock), nonce: Arc::new(RandomNonce::default()) })
@@ -115,9 +112,6 @@ const ANSWER_BYTES_MAX: usize = 1024 * 1024;
 
 impl HttpTransport {
     /// Creates a transport that reuses connections, follows no redirects and limits each call to this time.
-    ///
-    /// # Errors
-    /// A message if TLS cannot be initialised.
     pub fn new(call_timeout: Duration) -> Result<Self, String> {
         let build = || {
             Client::builder()
@@ -139,7 +133,7 @@ impl Transport for HttpTransport {
         let url = request.url().clone();
         let lost = |error| {
             let TransportFault { what, kind } = fault(error);
-            TransportFault { what: what + &self.client.way_to(&url), kind }
+            TransportFault { what: what + &self.client.proxy_note(&url), kind }
         };
         let mut response = self.client.to(&url).execute(request).await.map_err(lost)?;
         let mut body = Vec::new();

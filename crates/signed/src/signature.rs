@@ -39,15 +39,13 @@ pub enum BadSignature {
 /// (`NOTIFICATION`).
 #[must_use]
 pub fn hmac_signature(secret: &[u8], first: &str, timestamp: &str, nonce: &str, body: &[u8]) -> String {
-    let key = hmac::Key::new(hmac::HMAC_SHA256, secret);
-    BASE64.encode(hmac::sign(&key, &message(first, timestamp, nonce, body)).as_ref())
+    BASE64.encode(
+        hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, secret), &message(first, timestamp, nonce, body)).as_ref(),
+    )
 }
 
 /// Begins a JSON request to this path below `base_url`. Also returns the text `first` for its signature: method and
 /// path as the other side receives them.
-///
-/// # Errors
-/// If base URL and path do not form a valid URL.
 pub fn json_request(base_url: &Url, method: &Method, path: &str) -> Result<(Builder, String), url::ParseError> {
     let url = format!("{}{path}", base_url.as_str().trim_end_matches('/'));
     let seen: Url = url.parse()?;
@@ -59,11 +57,14 @@ pub fn json_request(base_url: &Url, method: &Method, path: &str) -> Result<(Buil
     Ok((request, format!("{method} {}", seen.path())))
 }
 
+/// Adds the headers of a signed request.
+pub(crate) fn with_signature(request: Builder, key_id: &str, timestamp: &str, nonce: &str, signature: &str) -> Builder {
+    let request = request.header("Overdue-Key-Id", key_id).header("Overdue-Timestamp", timestamp);
+    request.header("Overdue-Nonce", nonce).header("Overdue-Signature", signature)
+}
+
 fn message(first: &str, timestamp: &str, nonce: &str, body: &[u8]) -> Vec<u8> {
-    let mut message = format!("{first}\n{timestamp}\n{nonce}\n").into_bytes();
-    message.extend_from_slice(body);
-    message.push(b'\n');
-    message
+    [format!("{first}\n{timestamp}\n{nonce}\n").as_bytes(), body, b"\n"].concat()
 }
 
 fn key(secret: &SecretString) -> Option<hmac::Key> {
@@ -92,18 +93,10 @@ impl Secrets {
         let timestamp = environment.clock.now().unix_timestamp().to_string();
         let nonce = environment.nonce.next();
         let signature = BASE64.encode(hmac::sign(&self.key, &message(first, &timestamp, &nonce, body)).as_ref());
-        let signed = request
-            .header("Overdue-Key-Id", &self.key_id)
-            .header("Overdue-Timestamp", timestamp)
-            .header("Overdue-Nonce", &nonce)
-            .header("Overdue-Signature", signature);
-        (signed, nonce)
+        (with_signature(request, &self.key_id, &timestamp, &nonce, &signature), nonce)
     }
 
     /// Verifies a signature of the other side and returns its nonce.
-    ///
-    /// # Errors
-    /// [`BadSignature`] if the signature is missing, stale or wrong.
     pub fn verify<'h>(
         &self,
         headers: &'h HeaderMap,

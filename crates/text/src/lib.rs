@@ -1,6 +1,6 @@
 //! Reads text files and standard input in UTF-8 or UTF-16, with or without a byte-order mark, because editors and
-//! shells on Windows write all of these. Begin with [`read`]; [`bare`] and [`without_line_end`] clean up what people
-//! add around a setting. [`Reloadable`] holds a password or key whose files may change while the process runs.
+//! shells on Windows write all of these. Begin with [`read`]; [`bare`] and [`without_line_end`] remove the
+//! spaces and quotes around a setting. [`Reloadable`] holds a password or key whose files may change while the process runs.
 
 mod reloadable;
 
@@ -14,9 +14,6 @@ use encoding_rs_io::DecodeReaderBytesBuilder;
 pub use self::reloadable::{ReloadOptions, Reloadable, Verdict};
 
 /// Converts a text to UTF-8 without a byte-order mark. Bytes in any other encoding stay unchanged.
-///
-/// # Errors
-/// Errors of the reader.
 pub fn decoded(mut text: impl Read) -> io::Result<impl Read> {
     let mut start = Vec::new();
     text.by_ref().take(2).read_to_end(&mut start)?;
@@ -32,9 +29,6 @@ pub fn decoded(mut text: impl Read) -> io::Result<impl Read> {
 }
 
 /// Reads a text file.
-///
-/// # Errors
-/// If the file cannot be read, or is neither UTF-8 nor UTF-16.
 pub fn read(path: &Path) -> io::Result<String> {
     String::from_utf8(read_bytes(path)?).map_err(|_| {
         io::Error::new(io::ErrorKind::InvalidData, "the file is neither UTF-8 nor UTF-16: save it as UTF-8")
@@ -42,9 +36,6 @@ pub fn read(path: &Path) -> io::Result<String> {
 }
 
 /// Reads a file that may be binary. Text in UTF-16 is converted to UTF-8.
-///
-/// # Errors
-/// If the file cannot be read.
 pub fn read_bytes(path: &Path) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     decoded(File::open(path)?)?.read_to_end(&mut bytes)?;

@@ -49,9 +49,6 @@ const ANSWER_BYTES_MAX: usize = 16 * 1024;
 impl EndpointClient {
     /// Creates a client. It sends nothing yet. It follows no redirects, uses no proxy, and connects only to public
     /// addresses, unless the endpoint's settings allow private ones.
-    ///
-    /// # Errors
-    /// A message if TLS cannot be initialised.
     pub fn new(mut endpoint: Endpoint) -> Result<Self, String> {
         authorities::check_url(&endpoint.url).map_err(|error| error.to_string())?;
         let build = || {
@@ -93,10 +90,9 @@ impl EndpointClient {
         if let Some(traceparent) = message.traceparent() {
             request = request.header("traceparent", traceparent.as_str());
         }
-        let failed = |error: reqwest::Error| Attempt::Failed(Failure::passing(causes(&error.without_url()), None));
         let mut response = match request.send().await {
             Ok(response) => response,
-            Err(error) => return failed(error),
+            Err(error) => return Attempt::Failed(Failure::transient(causes(&error.without_url()), None)),
         };
         let attempt = judge(response.status(), response.headers());
         let mut left = ANSWER_BYTES_MAX;
@@ -112,7 +108,7 @@ impl EndpointClient {
 }
 
 impl Failure {
-    fn passing(why: String, retry_after: Option<Duration>) -> Self {
+    fn transient(why: String, retry_after: Option<Duration>) -> Self {
         Self { why, retry_after, is_final: false }
     }
 }
@@ -127,7 +123,7 @@ fn judge(status: StatusCode, headers: &HeaderMap) -> Attempt {
         // mistake at the receiver that can be corrected: many return 400 if they cannot verify the signature, as the
         // examples of Standard Webhooks do.
         413 | 415 | 422 | 431 => Attempt::Failed(Failure { why, retry_after: None, is_final: true }),
-        _ => Attempt::Failed(Failure::passing(why, retry_after(headers, SystemTime::now().into()))),
+        _ => Attempt::Failed(Failure::transient(why, retry_after(headers, SystemTime::now().into()))),
     }
 }
 

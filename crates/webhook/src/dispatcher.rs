@@ -128,7 +128,7 @@ impl Dispatcher {
         let mut end = None;
         let mut has_failed = false;
         while end.is_none() || !deliveries.is_empty() {
-            self.state.in_flight(deliveries.len());
+            self.state.set_in_flight(deliveries.len());
             let receives = end.is_none() && deliveries.len() < concurrency;
             tokio::select! {
                 biased;
@@ -158,7 +158,7 @@ impl Dispatcher {
                 },
             }
         }
-        self.state.in_flight(0);
+        self.state.set_in_flight(0);
         end.unwrap_or(SessionEnd::Changed)
     }
 

@@ -72,9 +72,6 @@ impl Endpoint {
     pub const CONCURRENCY_MAX: u16 = 256;
 
     /// Checks the settings.
-    ///
-    /// # Errors
-    /// [`BadEndpoint`] names the first setting that is not valid.
     pub fn check(&self) -> Result<(), BadEndpoint> {
         check_name(&self.name)?;
         check_url(&self.url, self.allows_private)?;

@@ -10,18 +10,18 @@ use tokio::sync::Notify;
 /// States of all endpoints in a process. Clones share them.
 #[derive(Clone, Default)]
 pub struct EndpointStates {
-    endpoints: Arc<Vec<Arc<EndpointState>>>,
+    pub(crate) endpoints: Arc<Vec<Arc<EndpointState>>>,
 }
 
 /// State of an endpoint, as its dispatcher reports it.
 pub(crate) struct EndpointState {
     name: String,
-    shown: Mutex<Shown>,
+    status: Mutex<Status>,
     probe: Notify,
 }
 
 #[derive(Default)]
-struct Shown {
+struct Status {
     open_since: Option<OffsetDateTime>,
     next_probe: Option<Instant>,
     fault: Option<(OffsetDateTime, String)>,
@@ -47,29 +47,29 @@ impl EndpointStates {
         }
     }
 
-    pub(crate) fn get(&self, name: &str) -> Option<&Arc<EndpointState>> {
+    fn get(&self, name: &str) -> Option<&Arc<EndpointState>> {
         self.endpoints.iter().find(|endpoint| endpoint.name == name)
     }
 }
 
 impl EndpointState {
     pub(crate) fn new(name: String) -> Self {
-        Self { name, shown: Mutex::default(), probe: Notify::new() }
+        Self { name, status: Mutex::default(), probe: Notify::new() }
     }
 
     pub(crate) fn failed(&self, why: &str) {
-        self.shown().fault = Some((OffsetDateTime::now_utc(), why.to_owned()));
+        self.status().fault = Some((OffsetDateTime::now_utc(), why.to_owned()));
     }
 
     /// Records that the circuit is open, with the time until the next probe. `None` means that it is closed.
-    pub(crate) fn is_open(&self, wait: Option<Duration>) {
-        let mut shown = self.shown();
-        shown.next_probe = wait.map(|wait| Instant::now() + wait);
-        shown.open_since = wait.and_then(|_| shown.open_since.or_else(|| Some(OffsetDateTime::now_utc())));
+    pub(crate) fn set_open(&self, wait: Option<Duration>) {
+        let mut status = self.status();
+        status.next_probe = wait.map(|wait| Instant::now() + wait);
+        status.open_since = wait.and_then(|_| status.open_since.or_else(|| Some(OffsetDateTime::now_utc())));
     }
 
-    pub(crate) fn in_flight(&self, count: usize) {
-        self.shown().in_flight = count as u64;
+    pub(crate) fn set_in_flight(&self, count: usize) {
+        self.status().in_flight = count as u64;
     }
 
     /// Waits until an operator requests a probe.
@@ -78,8 +78,8 @@ impl EndpointState {
     }
 
     fn circuit(&self) -> CircuitState {
-        let shown = self.shown();
-        let (fault_at, fault) = shown.fault.clone().unzip();
+        let status = self.status();
+        let (fault_at, fault) = status.fault.clone().unzip();
         let rest = |at: Instant| OffsetDateTime::now_utc() + at.saturating_duration_since(Instant::now());
         CircuitState {
             failures: 0,
@@ -87,16 +87,16 @@ impl EndpointState {
             target: CircuitTarget::Endpoint,
             name: self.name.clone(),
             call: String::new(),
-            open_since: shown.open_since,
-            next_probe: shown.next_probe.map(rest),
+            open_since: status.open_since,
+            next_probe: status.next_probe.map(rest),
             fault,
             fault_at,
-            in_flight: shown.in_flight,
+            in_flight: status.in_flight,
         }
     }
 
-    fn shown(&self) -> MutexGuard<'_, Shown> {
-        self.shown.lock().unwrap_or_else(PoisonError::into_inner)
+    fn status(&self) -> MutexGuard<'_, Status> {
+        self.status.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -105,18 +105,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_is_shown_since_when_an_endpoint_is_given_up_and_why() {
+    fn it_is_status_since_when_an_endpoint_is_given_up_and_why() {
         let states = EndpointStates::of(["shop".to_owned()].into_iter());
         let endpoint = states.get("shop").unwrap();
         assert_eq!(states.circuits()[0].open_since, None);
         endpoint.failed("HTTP 503");
-        endpoint.is_open(Some(Duration::from_secs(60)));
+        endpoint.set_open(Some(Duration::from_secs(60)));
         let first = states.circuits().remove(0);
-        endpoint.is_open(Some(Duration::from_secs(60)));
+        endpoint.set_open(Some(Duration::from_secs(60)));
         let then = states.circuits().remove(0);
         assert!(first.open_since.is_some() && first.open_since == then.open_since, "since it was opened");
         assert_eq!(first.fault.as_deref(), Some("HTTP 503"));
-        endpoint.is_open(None);
+        endpoint.set_open(None);
         assert_eq!((states.circuits()[0].open_since, states.circuits()[0].next_probe), (None, None));
     }
 }

@@ -2,7 +2,6 @@
 //! could have requests sent from inside the network.
 
 use std::collections::HashSet;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -11,59 +10,12 @@ use serde::Deserialize;
 use url::Url;
 
 use crate::endpoint::{BadEndpoint, Endpoint};
-use crate::signing::{BadKey, Key};
+use crate::signing::Key;
 
 /// Reason why the configuration file is not valid. The messages contain no keys.
 #[derive(Debug, thiserror::Error)]
-pub enum BadFile {
-    /// The file cannot be read.
-    #[error("cannot read {path}: {reason}")]
-    Unreadable {
-        /// Path of the file.
-        path: PathBuf,
-        /// Reason.
-        reason: String,
-    },
-    /// A file with a key cannot be read.
-    #[error("endpoint {name}: cannot read the key in {path}: {reason}")]
-    UnreadableKey {
-        /// Name of the endpoint.
-        name: String,
-        /// Path of the key file.
-        path: PathBuf,
-        /// Reason.
-        reason: String,
-    },
-    /// The file is not TOML, or has an unknown structure.
-    #[error("{path} is not valid: {reason}")]
-    Malformed {
-        /// Path of the file.
-        path: PathBuf,
-        /// Line and reason.
-        reason: String,
-    },
-    /// Two endpoints have the same name.
-    #[error("two endpoints have the name {0}")]
-    Twice(String),
-    /// The settings of an endpoint are not valid.
-    #[error("endpoint {name}: {error}")]
-    Endpoint {
-        /// Name of the endpoint.
-        name: String,
-        /// Description of the mistake.
-        error: BadEndpoint,
-    },
-    /// A key of an endpoint is not valid.
-    #[error("endpoint {name}: key {number}: {error}")]
-    Key {
-        /// Name of the endpoint.
-        name: String,
-        /// Number of the key, from 1.
-        number: usize,
-        /// Description of the mistake.
-        error: BadKey,
-    },
-}
+#[error("{0}")]
+pub struct BadFile(String);
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -95,12 +47,8 @@ struct Entry {
 /// Reads the endpoints from a TOML file. Each has a table `[[endpoint]]` with `name`, `url`, `types`, and `keys` or
 /// `key_files`. The settings `timeout_s`, `concurrency`, `per_second`, `allow_private`, `ids_by_source` and
 /// `content_type` are optional.
-///
-/// # Errors
-/// [`BadFile`] describes the first mistake.
 pub fn read_endpoints(path: &Path) -> Result<Vec<Endpoint>, BadFile> {
-    let unreadable = |error: io::Error| BadFile::Unreadable { path: path.to_owned(), reason: error.to_string() };
-    let text = text::read(path).map_err(unreadable)?;
+    let text = text::read(path).map_err(|error| BadFile(format!("cannot read {}: {error}", path.display())))?;
     let malformed = |error: toml::de::Error| {
         // The error's own text quotes the line, which may contain a key.
         let line = error.span().map_or(1, |span| text[..span.start].matches('\n').count() + 1);
@@ -110,38 +58,30 @@ pub fn read_endpoints(path: &Path) -> Result<Vec<Endpoint>, BadFile> {
             }
             message => without_text(message),
         };
-        BadFile::Malformed { path: path.to_owned(), reason: format!("line {line}: {message}") }
+        BadFile(format!("{} is not valid: line {line}: {message}", path.display()))
     };
     let document: Document = toml::from_str(&text).map_err(malformed)?;
     let mut names = HashSet::new();
     let mut endpoints = Vec::with_capacity(document.endpoint.len());
     for entry in document.endpoint {
-        if !names.insert(entry.name.clone()) {
-            return Err(BadFile::Twice(entry.name));
+        let name = entry.name.clone();
+        if !names.insert(name.clone()) {
+            return Err(BadFile(format!("two endpoints have the name {name}")));
         }
-        endpoints.push(endpoint(entry)?);
+        endpoints.push(endpoint(entry).map_err(|mistake| BadFile(format!("endpoint {name}: {mistake}")))?);
     }
     Ok(endpoints)
 }
 
-fn endpoint(entry: Entry) -> Result<Endpoint, BadFile> {
+fn endpoint(entry: Entry) -> Result<Endpoint, String> {
     let mut texts: Vec<SecretString> = entry.keys.into_iter().map(SecretString::from).collect();
     for path in entry.key_files {
-        match text::read(&path) {
-            Ok(text) => texts.push(text.into()),
-            Err(error) => return Err(BadFile::UnreadableKey { name: entry.name, path, reason: error.to_string() }),
-        }
+        let text = text::read(&path).map_err(|error| format!("cannot read the key in {}: {error}", path.display()))?;
+        texts.push(text.into());
     }
-    let mut keys = Vec::with_capacity(texts.len());
-    for (index, text) in texts.iter().enumerate() {
-        let bad = |error| BadFile::Key { name: entry.name.clone(), number: index + 1, error };
-        keys.push(Key::parse(text).map_err(bad)?);
-    }
-    let bad_url = |error: url::ParseError| BadFile::Endpoint {
-        name: entry.name.clone(),
-        error: BadEndpoint::BadUrl(error.to_string()),
-    };
-    let url: Url = entry.url.parse().map_err(bad_url)?;
+    let key = |(number, text)| Key::parse(text).map_err(|error| format!("key {number}: {error}"));
+    let keys = (1..).zip(&texts).map(key).collect::<Result<_, _>>()?;
+    let url = Url::parse(&entry.url).map_err(|error| BadEndpoint::BadUrl(error.to_string()).to_string())?;
     let endpoint = Endpoint {
         name: entry.name,
         url,
@@ -154,10 +94,8 @@ fn endpoint(entry: Entry) -> Result<Endpoint, BadFile> {
         ids_by_source: entry.ids_by_source,
         content_type: entry.content_type,
     };
-    match endpoint.check() {
-        Ok(()) => Ok(endpoint),
-        Err(error) => Err(BadFile::Endpoint { name: endpoint.name, error }),
-    }
+    endpoint.check().map_err(|error| error.to_string())?;
+    Ok(endpoint)
 }
 
 /// Removes quotations from an error message, because they may contain a key in the wrong place.
@@ -193,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_named_and_no_key_is_shown() {
+    fn a_mistake_is_named_and_no_key_is_shown() {
         let with = |more: &str| {
             format!(
                 "[[endpoint]]\nname = \"crm\"\nurl = \"https://crm.example/hooks\"\ntypes = [\"order.*\"]\n{more}\n"
@@ -215,8 +153,11 @@ mod tests {
             (format!("{0}{0}", with(&format!("keys = [\"{KEY}\"]"))), "two endpoints have the name crm"),
             ("endpoint = 1".to_owned(), "line 1"),
         ] {
-            let Err(said) = endpoints(&text) else { panic!("{text} was read") };
-            assert!(said.contains(words) && !said.contains("hunter2") && !said.contains(KEY), "{text}: {said}");
+            let Err(message) = endpoints(&text) else { panic!("{text} was read") };
+            assert!(
+                message.contains(words) && !message.contains("hunter2") && !message.contains(KEY),
+                "{text}: {message}"
+            );
         }
     }
 }

@@ -83,7 +83,7 @@ impl Dispatcher {
             let endpoint = &self.client.endpoint().name;
             tracing::info!(endpoint, "an endpoint answers again");
             self.metrics.circuit(endpoint, false);
-            self.state.is_open(None);
+            self.state.set_open(None);
         }
         was_open
     }
@@ -172,7 +172,7 @@ impl Dispatcher {
             self.metrics.circuit(endpoint, true);
         }
         self.state.failed(why);
-        self.state.is_open(self.circuit.is_open().then(|| self.circuit.wait(now)));
+        self.state.set_open(self.circuit.is_open().then(|| self.circuit.wait(now)));
         if let Some(pause) = retry_after {
             self.paused_until = Some(now + (*pause).min(self.probe_interval));
         }

@@ -51,9 +51,6 @@ pub fn message_id(event_id: &str, source: Option<&str>) -> String {
 
 impl Key {
     /// Parses a key.
-    ///
-    /// # Errors
-    /// [`BadKey`] describes the mistake.
     pub fn parse(text: &SecretString) -> Result<Self, BadKey> {
         let text = text.expose_secret().trim();
         let decoded = |base64: &str| BASE64.decode(base64.as_bytes()).map_err(|_| BadKey::NotBase64);

@@ -36,9 +36,6 @@ const STOPPED_INTERVAL: Duration = Duration::from_secs(2);
 
 impl Webhooks {
     /// Creates the role for these endpoints. It does nothing before [`Webhooks::run`].
-    ///
-    /// # Errors
-    /// A sentence if TLS cannot be set up.
     pub fn new(
         broker: Broker,
         endpoints: Vec<Endpoint>,
@@ -47,9 +44,8 @@ impl Webhooks {
         confirm_timeout: Duration,
     ) -> Result<Self, String> {
         let metrics = WebhookMetrics::default();
-        let clients: Result<Vec<Arc<EndpointClient>>, String> =
-            endpoints.into_iter().map(|endpoint| EndpointClient::new(endpoint).map(Arc::new)).collect();
-        let clients = clients?;
+        let clients = endpoints.into_iter().map(|endpoint| EndpointClient::new(endpoint).map(Arc::new));
+        let clients: Vec<_> = clients.collect::<Result<_, _>>()?;
         for client in &clients {
             metrics.show(&client.endpoint().name);
         }
@@ -95,10 +91,10 @@ impl Webhooks {
     pub async fn run(self, shutdown: CancellationToken) {
         let mut tasks = JoinSet::new();
         let mut senders = Vec::new();
-        for client in &self.clients {
+        for (client, state) in self.clients.iter().zip(self.states.endpoints.iter()) {
             let (sender, stopped) = watch::channel(None);
             senders.push((client.endpoint().name.clone(), sender));
-            tasks.spawn(self.dispatcher(client, stopped, shutdown.clone()).run());
+            tasks.spawn(self.dispatcher(client, state, stopped, shutdown.clone()).run());
         }
         let watch_stopped = async {
             loop {
@@ -125,11 +121,10 @@ impl Webhooks {
     fn dispatcher(
         &self,
         client: &Arc<EndpointClient>,
+        state: &Arc<EndpointState>,
         stopped: watch::Receiver<Option<bool>>,
         shutdown: CancellationToken,
     ) -> Dispatcher {
-        let name = &client.endpoint().name;
-        let state = self.states.get(name).map_or_else(|| Arc::new(EndpointState::new(name.clone())), Arc::clone);
         Dispatcher {
             broker: self.broker.clone(),
             client: Arc::clone(client),
@@ -138,7 +133,7 @@ impl Webhooks {
             store: self.store.clone(),
             stopped,
             circuit: Circuit::default(),
-            state,
+            state: Arc::clone(state),
             step_log: self.step_log.clone(),
             probe_interval: self.probe_interval,
             paused_until: None,

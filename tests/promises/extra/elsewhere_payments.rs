@@ -40,7 +40,7 @@ async fn a_payment_of_an_order_that_is_due_tomorrow_needs_no_person_today() {
     let notifications = notifications(&scene, &simulator);
     let told = async |hours_ago: Option<i64>| {
         let paid_at = hours_ago.map(|hours| OffsetDateTime::now_utc() - time::Duration::hours(hours));
-        simulator.ledger().tells_paid_at("trade-a", paid_at);
+        simulator.ledger().set_paid_at("trade-a", paid_at);
         let (headers, body) = simulator.service_notification("trade-a");
         notifications.take("http", &headers, &body).await
     };

@@ -4,9 +4,6 @@ use super::inspection::{Refusals, inspect};
 use crate::{Broker, BrokerError, QueueState, Topology};
 
 /// Returns the number of consumers of the due queues, which includes those of other deployments.
-///
-/// # Errors
-/// [`BrokerError`], as for [`queue_depths`].
 pub async fn due_consumers(topology: &Topology, broker: &Broker) -> Result<u64, BrokerError> {
     let mut due = topology.clone();
     due.queues.retain(|queue| topology.due_queues.contains(&queue.name));

@@ -23,9 +23,6 @@ const RIGHTS_ADVICE: &str = "give the user that right; rabbitmq/README.md lists 
 
 /// Returns all faults of the broker. `clock` is the database's current time. Nothing is changed, and messages in the
 /// due queues stay there.
-///
-/// # Errors
-/// [`BrokerError`] if the broker cannot be queried.
 pub async fn diagnose(
     topology: &Topology,
     broker: &Broker,

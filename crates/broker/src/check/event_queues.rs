@@ -23,9 +23,6 @@ const QUERIES: usize = 3;
 const AFTERWARDS: &str = "The events are then delivered automatically within five minutes";
 
 /// Returns the queues that do not accept events, and the types of events for which no such queue was found.
-///
-/// # Errors
-/// [`BrokerError`] if the broker cannot be queried.
 pub async fn diagnose_events(
     broker: &Broker,
     management: Option<&Management>,
@@ -68,9 +65,6 @@ impl EventQueueFault {
 }
 
 /// Returns the queues that are bound to the events and accept none, as far as the management API shows.
-///
-/// # Errors
-/// [`ManagementError`] if the API cannot be queried.
 pub async fn event_queue_faults(management: &Management, vhost: &str) -> Result<Vec<EventQueueFault>, ManagementError> {
     let (queues, bindings) = load(management, vhost).await?;
     let fault = |queue: BoundQueue<'_>| {

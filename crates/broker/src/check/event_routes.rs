@@ -14,9 +14,6 @@ pub struct EventRoutes {
 
 impl EventRoutes {
     /// Loads the routes.
-    ///
-    /// # Errors
-    /// [`ManagementError`] if the API cannot be queried.
     pub async fn load(management: &Management, vhost: &str) -> Result<Self, ManagementError> {
         let queues = management.queues(vhost).await?.into_iter().map(|queue| queue.name).collect();
         let mut bindings = management.bindings(vhost).await?;

@@ -57,9 +57,6 @@ const REPLY_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Management {
     /// Creates a client for a URL of the form `http://user:password@host:port`, without connecting.
-    ///
-    /// # Errors
-    /// [`ManagementError::BadUrl`] if the URL is invalid.
     pub fn new(url: &SecretString) -> Result<Self, ManagementError> {
         let (base, login) = parse(url.expose_secret())?;
         authorities::check_url(&base).map_err(|error| ManagementError::BadUrl(error.to_string()))?;
@@ -85,9 +82,6 @@ impl Management {
     }
 
     /// Returns the queues of a virtual host.
-    ///
-    /// # Errors
-    /// [`ManagementError`] if the API cannot be queried.
     pub async fn queues(&self, vhost: &str) -> Result<Vec<QueueState>, ManagementError> {
         self.get(&["queues", vhost]).await
     }
@@ -134,12 +128,12 @@ impl Management {
         match response.status().as_u16() {
             200 => response.json().await.map_err(|error| self.unreachable(causes(&error))),
             // If a proxy lies between, the refusal may be its own and not that of the API.
-            401 | 403 if self.client.way_to(&self.base).is_empty() || is_of_api(&response) => {
+            401 | 403 if self.client.proxy_note(&self.base).is_empty() || is_of_api(&response) => {
                 Err(ManagementError::AccessRefused)
             }
             status => {
-                let way = self.client.way_to(&self.base);
-                Err(self.unreachable(format!("/api/{} returned status {status}{way}", path.join("/"))))
+                let proxy = self.client.proxy_note(&self.base);
+                Err(self.unreachable(format!("/api/{} returned status {status}{proxy}", path.join("/"))))
             }
         }
     }
@@ -157,8 +151,9 @@ impl Management {
         let segments: Vec<String> = path.iter().map(|s| utf8_percent_encode(s, NON_ALPHANUMERIC).to_string()).collect();
         let url = format!("{}/api/{}", self.base.as_str().trim_end_matches('/'), segments.join("/"));
         let request = self.client.to(&self.base).get(url).basic_auth(&login.user, Some(login.password.expose_secret()));
-        let unreachable =
-            |error: reqwest::Error| self.unreachable(causes(&error.without_url()) + &self.client.way_to(&self.base));
+        let unreachable = |error: reqwest::Error| {
+            self.unreachable(causes(&error.without_url()) + &self.client.proxy_note(&self.base))
+        };
         request.send().await.map_err(unreachable)
     }
 

@@ -76,9 +76,6 @@ const UNBOUND: &str = "owner.of.nothing";
 
 /// Compares the mark of the virtual host with these identities and returns the results in the same order. Returns
 /// `None` if the virtual host routes every key, so that the mark cannot be read.
-///
-/// # Errors
-/// [`PublishError`] if the user may not publish to [`LANES_EXCHANGE`], or the broker does not reply.
 pub async fn compare_owner(
     broker: &Broker,
     identities: &[DatabaseIdentity],
@@ -115,9 +112,6 @@ fn owner(is_routed: &[bool]) -> VhostOwner {
 }
 
 /// Marks the virtual host as that of this database, and replaces an existing mark.
-///
-/// # Errors
-/// [`BrokerError`] if the broker cannot be reached, or the user lacks a right.
 pub async fn claim_vhost(broker: &Broker, identity: &DatabaseIdentity) -> Result<(), BrokerError> {
     inspect(broker, "owner", async |inspection| {
         replace_mark(&inspection.channel().await?, identity).await.map_err(|error| broker.error(&error))

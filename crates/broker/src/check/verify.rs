@@ -31,11 +31,7 @@ const STOP_FIRST: &str = "# stop all processes of Overdue first, and verify agai
 
 /// Compares the live broker with the topology, without a change to it. AMQP shows which objects exist and whether their
 /// arguments are right. The management API adds bindings, policies that change the dead-lettering, the broker's version
-/// and its feature flags.
-///
-/// # Errors
-/// [`BrokerError`] if the broker cannot be queried. If the management API cannot be queried, that is one of the
-/// findings.
+/// and its feature flags. A management API that cannot be queried is one of the findings.
 pub async fn verify(
     topology: &Topology,
     broker: &Broker,

@@ -60,9 +60,6 @@ const QUERY_FRAME_BYTES: u32 = 32 * 1024;
 
 impl Broker {
     /// Checks the settings and reads the certificates, without connecting.
-    ///
-    /// # Errors
-    /// [`BrokerError::BadUrl`], [`BrokerError::BadCertificates`].
     pub fn new(settings: &BrokerSettings) -> Result<Self, BrokerError> {
         let access = Access::new(&settings.url, settings.ca_file.as_ref())?;
         let address = |(host, port): &(String, u16)| {
@@ -215,9 +212,6 @@ impl Broker {
     }
 
     /// Opens a connection and a channel, and closes them again, to check that the broker can be used.
-    ///
-    /// # Errors
-    /// [`BrokerError`] with the reason why not.
     pub async fn probe(&self) -> Result<(), BrokerError> {
         let connection = self.connect("probe").await?;
         self.channel(&connection).await?;

@@ -70,7 +70,7 @@ const DATA_BYTES_MAX: usize = 8192;
 
 impl CommandMessage {
     pub(crate) fn read(delivery: Delivery) -> Self {
-        // A text is not compressed, whatever the properties say.
+        // A text is not compressed, whatever compression the properties name.
         let compression = compression_of(&delivery.properties).filter(|_| std::str::from_utf8(&delivery.data).is_err());
         let body = decompressed(compression.as_deref(), &delivery.data);
         let (content, bad_entries) = match body.and_then(|body| decode(&body)) {

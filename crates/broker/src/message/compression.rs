@@ -42,7 +42,7 @@ pub(crate) fn decompressed<'a>(compression: Option<&str>, body: &'a [u8]) -> Res
                 ZlibDecoder::new(body).take(limit).read_to_end(&mut decompressed)
             }
         }
-        // A text is not compressed, whatever the properties say.
+        // A text is not compressed, whatever compression the properties name.
         name if UNSUPPORTED.contains(&name) && std::str::from_utf8(body).is_err() => {
             return Err(DecodeError::OtherCompression(name.to_owned()));
         }

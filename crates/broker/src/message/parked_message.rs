@@ -106,10 +106,8 @@ impl ParkedMessage {
 }
 
 impl OutgoingMessage {
-    /// Creates a message that requeues a parked one: with the same bytes and kind, and without its attempts.
-    ///
-    /// # Errors
-    /// [`UnknownKind`] if this version does not support the kind. Any other kind would be wrong.
+    /// Creates a message that requeues a parked one: with the same bytes and kind, and without its attempts. An unknown
+    /// kind is an error, because any other kind would be wrong.
     pub fn requeued(
         key: &str,
         body: Vec<u8>,

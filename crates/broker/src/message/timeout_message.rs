@@ -132,7 +132,7 @@ impl TimeoutMessage {
         self.earlier_deliveries
     }
 
-    /// Returns the orders with their deadlines, if a relay or a worker has written them. Their messages also say when
+    /// Returns the orders with their deadlines, if a relay or a worker has written them. Their messages also state when
     /// they leave their lane. Deadlines of foreign publishers are ignored, whatever way their messages take.
     #[must_use]
     pub fn deadlines(&self) -> Option<impl Iterator<Item = (&TimeoutId, Deadline)>> {

@@ -86,10 +86,7 @@ fn json<E: Serialize>(orders: Vec<E>) -> Vec<u8> {
 }
 
 /// Reads the body of a message of this kind, which may be compressed, as its content encoding or Celery's header
-/// `compression` says.
-///
-/// # Errors
-/// [`DecodeError`] if no part of the body can be read.
+/// `compression` names.
 pub fn read_body(
     kind: TimeoutKind,
     body: &[u8],
@@ -100,11 +97,7 @@ pub fn read_body(
 }
 
 /// Reads the decompressed body of a message of this kind. `fields` are the fields in which a shop's own objects name
-/// their order.
-///
-/// # Errors
-/// [`DecodeError`] if no part of the body can be read. Single bad entries are not an error: they are returned beside
-/// the good ones.
+/// their order. Single bad entries are not an error: they are returned beside the good ones.
 pub fn decode(kind: TimeoutKind, body: &[u8], fields: &IdFields) -> Result<Decoded, DecodeError> {
     if body.len() > BODY_BYTES_MAX {
         return Err(DecodeError::TooLarge(body.len()));

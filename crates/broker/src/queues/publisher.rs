@@ -83,19 +83,14 @@ impl Publisher {
         batch.into_results(messages)
     }
 
-    /// Publishes all messages, and fails if any of them was not published.
-    ///
-    /// # Errors
-    /// [`PublishError`] of the first message that was not published. Others may have been published.
+    /// Publishes all messages, and fails if any of them was not published. The error is that of the first such message;
+    /// others may have been published.
     pub async fn publish_all(&mut self, messages: &[OutgoingMessage]) -> Result<(), PublishError> {
         self.publish(messages).await.into_iter().collect()
     }
 
     /// Publishes the message of each item and removes the items whose messages were published, so that the next call
-    /// repeats only the others.
-    ///
-    /// # Errors
-    /// [`PublishError`] of the first message that was not published.
+    /// repeats only the others. The error is that of the first message that was not published.
     pub async fn publish_remaining<T>(
         &mut self,
         items: &mut Vec<T>,

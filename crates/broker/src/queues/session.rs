@@ -49,18 +49,12 @@ const HELD_FOR_LONG: Duration = Duration::from_mins(1);
 
 impl Session {
     /// Subscribes to the due queue of this kind and shard. `prefetch` is the maximum number of
-    /// unacknowledged messages that the broker sends.
-    ///
-    /// # Errors
-    /// [`BrokerError`], also if the queue does not exist.
+    /// unacknowledged messages that the broker sends. The queue must exist.
     pub async fn open(broker: &Broker, kind: TimeoutKind, shard: Shard, prefetch: u16) -> Result<Self, BrokerError> {
         Self::consume(broker, due_queue(kind, shard), (kind, shard), prefetch).await
     }
 
-    /// Like [`Session::open`], for the due queue of foreign publishers' messages.
-    ///
-    /// # Errors
-    /// [`BrokerError`], also if the queue does not exist.
+    /// Like [`Session::open`], for the due queue of foreign publishers' messages. The queue must exist.
     pub async fn open_foreign(
         broker: &Broker,
         kind: TimeoutKind,
@@ -128,10 +122,7 @@ impl Session {
     }
 
     /// Acknowledges messages of this session. Call it only after their effects are committed and their follow-ups are
-    /// confirmed.
-    ///
-    /// # Errors
-    /// [`BrokerError`] if the session has ended meanwhile. The broker then delivers the messages again.
+    /// confirmed. If the session has ended meanwhile, the broker delivers the messages again.
     pub async fn ack(&mut self, tags: &[DeliveryTag]) -> Result<(), BrokerError> {
         let received_at = tags.iter().filter_map(|tag| self.unacked.remove(tag));
         self.held = received_at.map(|at| at.elapsed()).max().unwrap_or_default();

@@ -9,10 +9,8 @@ pub struct WebhookQueue {
 }
 
 impl WebhookQueue {
-    /// Subscribes. `prefetch` is the maximum number of unacknowledged events that the broker sends.
-    ///
-    /// # Errors
-    /// [`BrokerError`], also if the queue does not exist.
+    /// Subscribes. `prefetch` is the maximum number of unacknowledged events that the broker sends. The queue must
+    /// exist.
     pub async fn open(broker: &Broker, endpoint: &str, prefetch: u16) -> Result<Self, BrokerError> {
         let subscription = Subscription::open(broker, &webhook_queue(endpoint), prefetch).await?;
         Ok(Self { subscription, endpoint: endpoint.to_owned() })
@@ -25,10 +23,7 @@ impl WebhookQueue {
         Some(WebhookMessage::read(self.subscription.next().await?, &self.endpoint))
     }
 
-    /// Acknowledges an event.
-    ///
-    /// # Errors
-    /// [`BrokerError`]. The broker then delivers the event again.
+    /// Acknowledges an event. If that fails, the broker delivers the event again.
     pub async fn ack(&self, message: &WebhookMessage) -> Result<(), BrokerError> {
         self.subscription.ack(message.tag).await
     }

@@ -106,9 +106,6 @@ pub(crate) fn endpoint_of_key(routing_key: &str) -> Option<&str> {
 
 /// Returns the kind of timeout and the shard that a routing key names. A message that was published directly to a due
 /// queue has the name of that queue as its key.
-///
-/// # Errors
-/// [`UnknownKind`] if the word after the lane is missing, or not a kind that this version supports.
 pub(crate) fn kind_and_shard(routing_key: &str) -> Result<(TimeoutKind, Shard), UnknownKind> {
     let after_lane = || routing_key.split_once('.').map(|(_, rest)| rest);
     let mut words = routing_key.strip_prefix(DUE_QUEUES).or_else(after_lane).unwrap_or_default().split('.');

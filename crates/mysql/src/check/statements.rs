@@ -75,11 +75,8 @@ impl Check<'_> {
                 };
                 if let Some(name) = change.statement.parameters().find(is_missing) {
                     let problem = format!("`{key}` uses `:{name}`, but `rows` returns no column of that name");
-                    self.report.fault(
-                        Some(change.statement.line),
-                        problem,
-                        format!("add it to `rows`: select … as {name}"),
-                    );
+                    let advice = format!("add it to `rows`: select … as {name}");
+                    self.report.fault(Some(change.statement.line), problem, advice);
                 }
             }
         }

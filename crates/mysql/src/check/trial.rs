@@ -61,8 +61,8 @@ impl Check<'_> {
         settlement: &Settlement,
         payment: Option<&Row>,
     ) -> Result<(), ShopError> {
-        let (ids, Self { connection, file, report, lines_with_rows, .. }) =
-            (ShopDatabase::group(&order.revision), self);
+        let Self { connection, file, report, lines_with_rows, .. } = self;
+        let ids = ShopDatabase::group(&order.revision);
         let mut transaction = connection.begin().await?;
         if let Err(error) = lock_orders(&mut transaction, file, &columns.padded_ids(&ids)).await {
             add_refusal(report, id, payment, &error);

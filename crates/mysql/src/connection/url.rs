@@ -29,10 +29,8 @@ struct Parameters {
 }
 
 impl ShopUrl {
-    /// Reads a URL. TLS has the parameters `sslmode`, `sslrootcert`, `sslcert` and `sslkey` of PostgreSQL, or MySQL's own.
-    ///
-    /// # Errors
-    /// A description of the mistake, without the password.
+    /// Reads a URL. TLS has the parameters `sslmode`, `sslrootcert`, `sslcert` and `sslkey` of PostgreSQL, or MySQL's
+    /// own. The error does not contain the password.
     pub fn parse(url: &SecretString) -> Result<Self, String> {
         let text = url.expose_secret().trim();
         if text.starts_with("jdbc:") {

@@ -44,9 +44,6 @@ pub struct ShopFile {
 
 impl ShopFile {
     /// Reads a file.
-    ///
-    /// # Errors
-    /// [`BadShopFile`] names the line and the mistake.
     pub fn read(path: &Path) -> Result<Self, BadShopFile> {
         let name = path.display().to_string();
         let text = text::read(path).map_err(|error| BadShopFile(format!("cannot read {name}: {error}")))?;
@@ -54,9 +51,6 @@ impl ShopFile {
     }
 
     /// Reads the text of a file. `name` is its path, for messages.
-    ///
-    /// # Errors
-    /// [`BadShopFile`] names the line and the mistake.
     pub fn parse(name: &str, text: &str) -> Result<Self, BadShopFile> {
         let source = Source { name, text };
         if text.trim().is_empty() {
@@ -112,9 +106,6 @@ impl ShopFile {
     }
 
     /// Returns the URL of the database: the given one, or that of the file.
-    ///
-    /// # Errors
-    /// [`BadShopFile`] if there is none, or if it is not valid.
     pub fn url_or(&self, given: Option<ShopUrl>) -> Result<ShopUrl, BadShopFile> {
         match (given, &self.url) {
             (Some(url), _) => Ok(url),

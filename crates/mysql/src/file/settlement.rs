@@ -22,7 +22,7 @@ pub(crate) struct Settlement {
 /// Way to record payments that a gateway has received, and the shop has missed.
 #[derive(Debug, Clone)]
 pub(crate) enum PaymentRecord {
-    /// By the shop, which an event tells about the payment.
+    /// By the shop, which receives an event about the payment.
     Event,
     /// By statements.
     Statements(Box<Settlement>),

@@ -40,9 +40,6 @@ const LOCK_WAIT_S: u32 = 1;
 
 impl ShopDatabase {
     /// Returns the orders that the file describes. `url` replaces the URL in the file. Nothing is connected yet.
-    ///
-    /// # Errors
-    /// [`BadShopFile`] if there is no valid URL.
     pub fn new(file: ShopFile, url: Option<ShopUrl>, read_again: Option<ReadUrl>) -> Result<Self, BadShopFile> {
         let url = file.url_or(url)?;
         let time_zone = file.time_zone.as_deref();
@@ -103,9 +100,6 @@ impl ShopDatabase {
 
     /// Checks that orders can be loaded and closed, as far as that does not depend on single orders. Returns the time of
     /// the database.
-    ///
-    /// # Errors
-    /// [`ShopError`] describes the problem.
     pub async fn ready(&self) -> Result<OffsetDateTime, ShopError> {
         self.connections
             .call(async |connection| {
@@ -120,9 +114,6 @@ impl ShopDatabase {
     }
 
     /// Loads orders. Also returns the time of the database. Orders that do not exist are missing.
-    ///
-    /// # Errors
-    /// [`ShopError`] if the orders cannot be loaded.
     pub async fn load(
         &self,
         ids: &[OrderId],

@@ -79,11 +79,8 @@ pub(crate) async fn read(
             return Ok(Snapshot { now: now(connection).await?, rows, trades: all_trades });
         }
     }
-    Err(file.error(
-        file.orders.table.line,
-        ShopFault::Refused,
-        "too many orders are linked by shared trades".to_owned(),
-    ))
+    let text = "too many orders are linked by shared trades".to_owned();
+    Err(file.error(file.orders.table.line, ShopFault::Refused, text))
 }
 
 /// Returns the time of the database.

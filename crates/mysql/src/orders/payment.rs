@@ -38,10 +38,8 @@ impl ShopDatabase {
         matches!(self.file.payment, PaymentRecord::Statements(_))
     }
 
-    /// Records a payment by the statements of the file, if its order still waits.
-    ///
-    /// # Errors
-    /// [`ShopError`] if nothing was recorded, or if the result is unknown.
+    /// Records a payment by the statements of the file, if its order still waits. After an error, the payment may or
+    /// may not be recorded.
     pub async fn record_payment(&self, payment: &ShopPayment) -> Result<(), ShopError> {
         let PaymentRecord::Statements(settlement) = &self.file.payment else { return Ok(()) };
         self.connections

@@ -81,9 +81,6 @@ impl NewOrders {
 impl ShopDatabase {
     /// Fails if the newest orders were created in the future, because the time zone is wrong then. Their deadlines would be
     /// wrong, too, and old orders would count as new.
-    ///
-    /// # Errors
-    /// [`ShopError`] if that is so, or if the table of orders cannot be read.
     pub async fn check_time_zone(&self) -> Result<(), ShopError> {
         let ahead = self.read_orders(async |connection, schema| {
             let (orders, now) = (&self.file.orders, now(connection).await?);
@@ -112,9 +109,6 @@ impl ShopDatabase {
     }
 
     /// Begins a search for new orders, at the position of an earlier search if there is one.
-    ///
-    /// # Errors
-    /// [`ShopError`] if the table of orders cannot be read.
     pub async fn new_orders(&self, position: Option<&str>) -> Result<NewOrders, ShopError> {
         self.read_orders(async |connection, schema| {
             let cursor = if schema.columns.has_numeric_ids && self.has_ascending_ids(connection).await? {
@@ -132,10 +126,8 @@ impl ShopDatabase {
         .await
     }
 
-    /// Returns orders that are new since the last poll. Some may be found twice.
-    ///
-    /// # Errors
-    /// [`ShopError`] if the table of orders cannot be read. The search then is where it was.
+    /// Returns orders that are new since the last poll. Some may be found twice. After an error, the search is where it
+    /// was.
     pub async fn find_new(&self, search: &mut NewOrders) -> Result<FoundOrders, ShopError> {
         let result = self.poll(search, select_orders).await;
         if is_fault_of_row(&result) { self.poll(search, select_ids).await } else { result }

@@ -30,9 +30,6 @@ impl TablePart {
 
 impl ShopDatabase {
     /// Returns the waiting orders of a part of the table: of the first part, or of that after another one.
-    ///
-    /// # Errors
-    /// [`ShopError`] if the table cannot be read.
     pub async fn waiting_after(&self, previous: Option<&TablePart>) -> Result<TablePart, ShopError> {
         let result = self.part_after(previous, select_orders).await;
         if is_fault_of_row(&result) { self.part_after(previous, select_ids).await } else { result }
@@ -63,9 +60,6 @@ impl ShopDatabase {
     }
 
     /// Returns those of these orders that still wait.
-    ///
-    /// # Errors
-    /// [`ShopError`] if the table cannot be read.
     pub async fn still_waiting(&self, ids: &[OrderId]) -> Result<Vec<FoundOrder>, ShopError> {
         let result = self.waiting_among(ids, select_orders).await;
         if is_fault_of_row(&result) { self.waiting_among(ids, select_ids).await } else { result }

@@ -23,9 +23,6 @@ const KNOWN: [&str; 4] = [
 ];
 
 /// Returns a shop file for this database. It gets the URL, unless a setting has it.
-///
-/// # Errors
-/// [`ShopError`] if the database cannot be read.
 pub async fn start_file(database: &ShopUrl, url: Option<&str>) -> Result<String, ShopError> {
     let connections = Connections::new(database.clone(), None, None, 1);
     let text = connections.call(async |connection| text(connection).await).await?;

@@ -39,9 +39,6 @@ pub(crate) struct Statement {
 
 impl Statement {
     /// Reads a statement. One semicolon at its end is removed.
-    ///
-    /// # Errors
-    /// A description of the mistake.
     pub(crate) fn parse(text: &str, line: usize) -> Result<Self, String> {
         let mut text = text.trim();
         let mut tokens = tokens(text)?;
@@ -98,10 +95,7 @@ impl Statement {
         self.tokens.iter().position(|token| token.depth == 0 && token.is_word(keyword))
     }
 
-    /// Returns the statement with these values as its parameters.
-    ///
-    /// # Errors
-    /// The name of a parameter without a value.
+    /// Returns the statement with these values as its parameters. The error is the name of a parameter without a value.
     pub(crate) fn query<'v>(&self, values: impl Fn(&str) -> Option<&'v [Value]>) -> Result<Query, String> {
         let mut query = Query::default();
         self.add_part(0..self.text.len(), &mut query, values)?;
@@ -113,10 +107,7 @@ impl Statement {
         self.query(|name| (name == ORDERS).then_some(ids))
     }
 
-    /// Adds a part of the statement, given in bytes, to a query.
-    ///
-    /// # Errors
-    /// The name of a parameter without a value.
+    /// Adds a part of the statement, given in bytes, to a query. The error is the name of a parameter without a value.
     pub(crate) fn add_part<'v>(
         &self,
         part: Range<usize>,

@@ -50,9 +50,6 @@ impl Token {
 }
 
 /// Splits a statement into tokens.
-///
-/// # Errors
-/// A description of the mistake: an open text, or unbalanced parentheses.
 pub(crate) fn tokens(text: &str) -> Result<Vec<Token>, String> {
     let (mut tokens, mut depth, mut position) = (Vec::new(), 0_usize, 0);
     while let Some(character) = text[position..].chars().next() {

@@ -132,7 +132,7 @@ async fn stuck_refunds(client: &Client) -> Result<Vec<Finding>, Failure> {
     let advice = "`overdue refunds list --state requested` shows the reasons; after a day each needs an operator";
     let waiting = counted("refunds", store::refunds_waiting(client).await?, problem, advice);
     let advice = "`overdue refunds list --state needs_person` shows the reasons";
-    let blocked = counted("refunds", store::refunds_needing_person(client).await?, "need an operator", advice);
+    let blocked = counted("refunds", store::refunds_needing_operator(client).await?, "need an operator", advice);
     Ok(waiting.into_iter().chain(blocked).collect())
 }
 

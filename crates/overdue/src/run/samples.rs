@@ -60,7 +60,7 @@ impl Sampler {
             let backlog = in_time(async { relay::backlog(&mut *self.pool.get().await.ok()?).await.ok() }).await;
             let past = in_time(async { store::orders_past_deadline(&self.client).await.ok() }).await;
             let timers = in_time(async { store::timers_past_due(&self.client).await.ok() }).await;
-            let refunds = in_time(async { store::refunds_needing_person(&self.client).await.ok() }).await;
+            let refunds = in_time(async { store::refunds_needing_operator(&self.client).await.ok() }).await;
             let parked = in_time(async { store::parked_messages(&self.client).await.ok() }).await;
             let queues = match &self.management {
                 None => Some(Vec::new()),

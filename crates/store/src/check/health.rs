@@ -61,7 +61,7 @@ pub async fn timers_past_due(client: &Client) -> Result<i64, StoreError> {
 }
 
 /// Returns the number of refunds that need an operator.
-pub async fn refunds_needing_person(client: &Client) -> Result<i64, StoreError> {
+pub async fn refunds_needing_operator(client: &Client) -> Result<i64, StoreError> {
     Ok(client.query_value("select count(*) from refunds where state = 'needs_person'", &[]).await?)
 }
 

@@ -29,7 +29,7 @@ pub use self::audit::{Audit, Check, audit};
 pub use self::circuits::circuit_findings;
 pub use self::clocks::clock_difference;
 pub use self::health::{
-    missing_indexes, orders_past_deadline, orders_unclear_at_gateway, parked_messages, refunds_needing_person,
+    missing_indexes, orders_past_deadline, orders_unclear_at_gateway, parked_messages, refunds_needing_operator,
     refunds_waiting, timers_past_due,
 };
 pub use self::held_orders::held_orders_finding;

@@ -21,10 +21,8 @@ struct Right<'a> {
 
 const ROLES: &str = include_str!("../../../../docs/database-roles.sql");
 
-/// Creates missing roles and grants all roles their rights.
-///
-/// # Errors
-/// [`StoreError`] if this user does not own the tables or may not create roles.
+/// Creates missing roles and grants all roles their rights. The user must own the tables and be allowed to create
+/// roles.
 pub async fn grant_roles(client: &Client) -> Result<(), StoreError> {
     Ok(client.within(async |client| client.batch_execute(ROLES).await).await?)
 }

@@ -1,5 +1,5 @@
-//! Findings about the setup of the database: durability, row security, triggers, rights, the sweep's lock, and whether
-//! orders can be closed.
+//! Findings about the setup of the database: durability, row security and the sweep's lock. Those of `triggers`,
+//! `rights` and `trial_close` are added.
 
 use database::Client;
 use finding::Finding;

@@ -125,7 +125,7 @@ async fn serve(args: &Args, shop: MallShop, arrivals: Arrivals, deployment: Depl
     let outcome = Outcome {
         visits,
         opening: *opening,
-        books: mall.books(opening, shop_file::TIMEOUTS).await?,
+        tables: mall.reconcile(opening, shop_file::TIMEOUTS).await?,
         trades: gateway.ledger().trades().into_iter().map(|(number, trade)| (number, trade.state)).collect(),
         hooks: gateway.hooks(),
         audit: audit(&args.database).await?,

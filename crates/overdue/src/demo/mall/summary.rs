@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_sim::{HookCounts, State};
-use mall_sim::{Books, Opening};
+use mall_sim::{Opening, Reconciliation};
 use store::Audit;
 
 use crate::demo::report::{audit_fault, audit_lines, exceptions, found, signed, verdict};
@@ -17,7 +17,7 @@ const CLOSED_WITHIN_S: i64 = 10;
 pub(super) struct Outcome {
     pub(super) visits: VisitCounts,
     pub(super) opening: Opening,
-    pub(super) books: Books,
+    pub(super) tables: Reconciliation,
     /// States of the trades at Alipay, by their numbers.
     pub(super) trades: BTreeMap<String, State>,
     pub(super) hooks: HookCounts,
@@ -27,9 +27,9 @@ pub(super) struct Outcome {
 impl Outcome {
     /// Formats a summary of at most twenty lines.
     pub(super) fn summary(&self) -> Vec<String> {
-        let Self { visits, books, hooks, audit, .. } = self;
-        let counts = books.counts;
-        let latest = books.closed_after_s.map_or(0, |(_, latest)| latest);
+        let Self { visits, tables, hooks, audit, .. } = self;
+        let counts = tables.counts;
+        let latest = tables.closed_after_s.map_or(0, |(_, latest)| latest);
         let mut lines = vec![
             format!("{} orders", counts.waiting + counts.paid + counts.cancelled + counts.closed),
             format!(
@@ -49,11 +49,11 @@ impl Outcome {
             "Stock: {}; {} before = {} now + {} sold; {} reserved",
             verdict(self.is_stock_exact()),
             self.stock_before(),
-            books.stock,
-            books.sold,
-            books.reserved
+            tables.stock,
+            tables.sold,
+            tables.reserved
         ));
-        let are_returned = books.wrong_points == 0 && books.wrong_coupons == 0;
+        let are_returned = tables.wrong_points == 0 && tables.wrong_coupons == 0;
         lines.push(format!("Points and coupons: {}; those of unpaid orders are returned", verdict(are_returned)));
         lines.extend(audit_lines(audit));
         lines
@@ -61,9 +61,9 @@ impl Outcome {
 
     /// Returns a sentence for each fault.
     pub(super) fn faults(&self) -> Vec<String> {
-        let Self { visits, books, hooks, audit, .. } = self;
-        let counts = books.counts;
-        let (earliest, latest) = books.closed_after_s.unwrap_or_default();
+        let Self { visits, tables, hooks, audit, .. } = self;
+        let counts = tables.counts;
+        let (earliest, latest) = tables.closed_after_s.unwrap_or_default();
         let missed = counts.paid - visits.paid_in_shop;
         found([
             (counts.waiting > 0, format!("{} orders still wait", counts.waiting)),
@@ -72,9 +72,9 @@ impl Outcome {
                 counts.cancelled != visits.cancelled,
                 format!("customers have cancelled {} orders, and the shop has {}", visits.cancelled, counts.cancelled),
             ),
-            (!self.is_stock_exact(), format!("the stock of {} SKUs does not match the orders", books.wrong_skus)),
-            (books.wrong_points > 0, format!("{} members have too many or too few points", books.wrong_points)),
-            (books.wrong_coupons > 0, format!("{} members have too many or too few coupons", books.wrong_coupons)),
+            (!self.is_stock_exact(), format!("the stock of {} SKUs does not match the orders", tables.wrong_skus)),
+            (tables.wrong_points > 0, format!("{} members have too many or too few points", tables.wrong_points)),
+            (tables.wrong_coupons > 0, format!("{} members have too many or too few coupons", tables.wrong_coupons)),
             (earliest < 0, format!("an order was closed {} s before its deadline", -earliest)),
             (latest > CLOSED_WITHIN_S, format!("an order was closed {latest} s after its deadline")),
             (
@@ -90,12 +90,12 @@ impl Outcome {
 
     /// Returns true if Alipay has the money of exactly the paid orders, and no trade can still be paid.
     fn is_money_exact(&self) -> bool {
-        let paid: BTreeSet<&str> = self.books.paid.iter().map(String::as_str).collect();
+        let paid: BTreeSet<&str> = self.tables.paid.iter().map(String::as_str).collect();
         self.trades_in(State::Paid).collect::<BTreeSet<&str>>() == paid && self.trades_in(State::NotPaid).count() == 0
     }
 
     fn is_stock_exact(&self) -> bool {
-        let Books { stock, reserved, sold, wrong_skus, .. } = self.books;
+        let Reconciliation { stock, reserved, sold, wrong_skus, .. } = self.tables;
         wrong_skus == 0 && reserved == 0 && self.stock_before() == stock + sold
     }
 
@@ -122,13 +122,13 @@ mod tests {
         Outcome {
             visits: VisitCounts { paid_in_shop: 1, cancelled: 1, ..VisitCounts::default() },
             opening: Opening { skus: 2, pieces: 10, coupons: 1, last_id: 0 },
-            books: Books {
+            tables: Reconciliation {
                 counts: Counts { waiting: 0, paid: 2, cancelled: 1, closed: 3 },
                 paid: vec!["1".to_owned(), "2".to_owned()],
                 closed_after_s: Some((0, 1)),
                 stock: 17,
                 sold: 3,
-                ..Books::default()
+                ..Reconciliation::default()
             },
             trades: trades.into_iter().map(|(number, state)| (number.to_owned(), state)).collect(),
             hooks: HookCounts { received: 1, events: 1, refused: 0 },
@@ -147,17 +147,17 @@ mod tests {
     #[test]
     fn each_fault_is_named() {
         let cases: [report::tests::Fault<Outcome>; 12] = [
-            ("still wait", |outcome| outcome.books.counts.waiting = 1),
-            ("Alipay", |outcome| outcome.books.paid[0] = "3".to_owned()),
+            ("still wait", |outcome| outcome.tables.counts.waiting = 1),
+            ("Alipay", |outcome| outcome.tables.paid[0] = "3".to_owned()),
             ("Alipay", |outcome| *outcome.trades.get_mut("4").unwrap() = State::NotPaid),
             ("Alipay", |outcome| *outcome.trades.get_mut("3").unwrap() = State::Paid),
-            ("cancelled", |outcome| outcome.books.counts.cancelled = 2),
-            ("stock", |outcome| outcome.books.stock = 18),
-            ("stock", |outcome| outcome.books.reserved = 1),
-            ("points", |outcome| outcome.books.wrong_points = 1),
-            ("coupons", |outcome| outcome.books.wrong_coupons = 1),
-            ("before its deadline", |outcome| outcome.books.closed_after_s = Some((-1, 1))),
-            ("after its deadline", |outcome| outcome.books.closed_after_s = Some((0, 60))),
+            ("cancelled", |outcome| outcome.tables.counts.cancelled = 2),
+            ("stock", |outcome| outcome.tables.stock = 18),
+            ("stock", |outcome| outcome.tables.reserved = 1),
+            ("points", |outcome| outcome.tables.wrong_points = 1),
+            ("coupons", |outcome| outcome.tables.wrong_coupons = 1),
+            ("before its deadline", |outcome| outcome.tables.closed_after_s = Some((-1, 1))),
+            ("after its deadline", |outcome| outcome.tables.closed_after_s = Some((0, 60))),
             ("missed", |outcome| outcome.hooks.events = 0),
         ];
         report::tests::each_fault_is_named(faultless, Outcome::faults, &cases);

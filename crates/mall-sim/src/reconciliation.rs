@@ -27,7 +27,7 @@ pub struct Timeouts {
 
 /// State of the shop as its tables have it.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Books {
+pub struct Reconciliation {
     /// Number of orders.
     pub counts: Counts,
     /// Numbers of the paid orders.
@@ -55,9 +55,6 @@ const SOLD: &str = "select product_sku_id as sku, sum(product_quantity) as quant
 
 impl Mall {
     /// Counts the orders.
-    ///
-    /// # Errors
-    /// [`sqlx::Error`] if the database cannot be queried.
     pub async fn counts(&self) -> Result<Counts, sqlx::Error> {
         // A customer's cancellation leaves `modify_time` as it is.
         let (waiting, paid, cancelled, closed) = sqlx::query_as(
@@ -72,10 +69,7 @@ impl Mall {
     }
 
     /// Compares the tables.
-    ///
-    /// # Errors
-    /// [`sqlx::Error`] if the database cannot be queried.
-    pub async fn books(&self, opening: &Opening, timeouts: Timeouts) -> Result<Books, sqlx::Error> {
+    pub async fn reconcile(&self, opening: &Opening, timeouts: Timeouts) -> Result<Reconciliation, sqlx::Error> {
         let paid = sqlx::query_scalar("select order_sn from oms_order where status = 1").fetch_all(&self.pool).await?;
         let (earliest, latest): (Option<i64>, Option<i64>) = sqlx::query_as(
             "select cast(min(late) as signed), cast(max(late) as signed)
@@ -107,7 +101,7 @@ impl Mall {
         .bind(i64::try_from(POINTS).unwrap_or(i64::MAX))
         .fetch_one(&self.pool)
         .await?;
-        Ok(Books {
+        Ok(Reconciliation {
             counts: self.counts().await?,
             paid,
             closed_after_s: earliest.zip(latest),
