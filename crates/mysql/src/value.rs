@@ -120,8 +120,8 @@ impl Value {
         }
     }
 
-    /// Returns the value as a part of a statement. Texts are written as their bytes, so that no character of them can end the
-    /// literal.
+    /// Returns the value as a part of a statement. Texts are written as their bytes, so that no character of them can
+    /// end the literal.
     pub(crate) fn literal(&self) -> String {
         let bytes = |charset: &str, bytes: &[u8]| format!("{charset} x'{}'", HEXLOWER.encode(bytes));
         match self {

@@ -1,6 +1,6 @@
 //! HTTP clients that use the proxy from the environment (`HTTP_PROXY`, `HTTPS_PROXY`, `ALL_PROXY`, `NO_PROXY`), except
-//! for addresses of this machine, and trust the installed [`authorities`]. They make the calls to gateways, to the shop's
-//! services and to RabbitMQ's management API. Begin with [`HttpClient`].
+//! for addresses of this machine, and trust the installed [`authorities`]. They make the calls to gateways, to the
+//! shop's services and to RabbitMQ's management API. Begin with [`HttpClient`].
 
 use std::net::{IpAddr, Ipv4Addr, UdpSocket};
 

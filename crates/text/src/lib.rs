@@ -1,6 +1,7 @@
 //! Reads text files and standard input in UTF-8 or UTF-16, with or without a byte-order mark, because editors and
 //! shells on Windows write all of these. Begin with [`read`]; [`bare`] and [`without_line_end`] remove the
-//! spaces and quotes around a setting. [`Reloadable`] holds a password or key whose files may change while the process runs.
+//! spaces and quotes around a setting. [`Reloadable`] holds a password or key whose files may change while the process
+//! runs.
 
 mod reloadable;
 

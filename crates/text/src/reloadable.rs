@@ -132,7 +132,8 @@ mod tests {
 
     type Password = Reloadable<&'static str>;
 
-    /// Logs in to a server that accepts `right`, and does not respond to the password "lost". An error has the password.
+    /// Logs in to a server that accepts `right`, and does not respond to the password "lost". An error has the
+    /// password.
     fn log_in(password: &Password, right: &str, file: Option<&'static str>) -> Result<(), &'static str> {
         let attempt = |used: Arc<&'static str>| async move { if *used == right { Ok(()) } else { Err(*used) } };
         let verdict = |result: &Result<(), &str>| match result {

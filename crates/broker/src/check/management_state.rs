@@ -17,7 +17,8 @@ pub struct QueueState {
     pub(crate) message_bytes_ready: u64,
     /// Number of messages that were delivered and not acknowledged.
     pub messages_unacknowledged: u64,
-    /// Number of messages that the queue keeps until a time of their own. RabbitMQ 4.3 and later have it, for retries, and
+    /// Number of messages that the queue keeps until a time of their own. RabbitMQ 4.3 and later have it, for retries,
+    /// and
     /// 4.4 and later also for the header `x-opt-delivery-time`.
     pub(crate) messages_delayed: u64,
     /// Number of consumers.

@@ -8,8 +8,8 @@ pub(crate) fn numbers_of(version: &str) -> Option<(u32, u32, u32)> {
     Some((numbers.next()?, numbers.next()?, numbers.next().unwrap_or(0)))
 }
 
-/// Returns true for versions in which a node may stop dead-lettering until it restarts: before 3.10.20 and 3.11.12 after
-/// two failures (<https://github.com/rabbitmq/rabbitmq-server/pull/7677>), and before 4.3.3 after a hundred
+/// Returns true for versions in which a node may stop dead-lettering until it restarts: before 3.10.20 and 3.11.12
+/// after two failures (<https://github.com/rabbitmq/rabbitmq-server/pull/7677>), and before 4.3.3 after a hundred
 /// (<https://github.com/rabbitmq/rabbitmq-server/issues/16652>).
 pub(crate) fn may_stop_dead_lettering(version: &str) -> bool {
     numbers_of(version).is_some_and(|version| version < (4, 3, 3))

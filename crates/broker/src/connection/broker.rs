@@ -172,8 +172,8 @@ impl Broker {
         self.access.call(connect, Verdict::of_result, |tried| self.changed_access(tried)).await
     }
 
-    /// Tries each node in turn. If all fail, it returns the error of the last one. The refusal of a node takes precedence
-    /// over nodes that do not respond, because all nodes have the same users.
+    /// Tries each node in turn. If all fail, it returns the error of the last one. The refusal of a node takes
+    /// precedence over nodes that do not respond, because all nodes have the same users.
     async fn connect_to_any(
         &self,
         access: Arc<Access>,

@@ -67,8 +67,8 @@ pub enum BrokerError {
     Protocol(String),
 }
 
-/// Maximum number of connections that a process with all roles has at a time: for consumers, for publishers, for events,
-/// and for a check.
+/// Maximum number of connections that a process with all roles has at a time: for consumers, for publishers, for
+/// events, and for a check.
 const CONNECTIONS_MAX: usize = 4;
 
 impl BrokerError {

@@ -38,8 +38,8 @@ pub(crate) const LEFT_OUT_HEADER: &str = "x-overdue-headers-left-out";
 /// Message ID with which a message first arrived.
 pub(crate) const ORIGINAL_ID_HEADER: &str = "x-overdue-original-message-id";
 
-/// Header in which Python's kombu, and so Celery, names a message's compression by a media type. The content encoding is
-/// that of the text then.
+/// Header in which Python's kombu, and so Celery, names a message's compression by a media type. The content encoding
+/// is that of the text then.
 pub(crate) const COMPRESSION_HEADER: &str = "compression";
 
 /// Header by which a publisher has RabbitMQ 4.4 and later keep a message in its queue until a time.

@@ -64,8 +64,8 @@ pub(super) async fn publish_on(
         while batch.confirms.len() + group.len() > UNCONFIRMED_MAX {
             batch.confirm_next(broker).await?;
         }
-        // The library completes a publish when its frames are written. Its first poll queues them, so they are written in
-        // the order of the messages.
+        // The library completes a publish when its frames are written. Its first poll queues them, so they are written
+        // in the order of the messages.
         let sent = join_all(group.iter().map(|message| publish_one(channel, message, frame_bytes_max)));
         for (message_id, confirm) in sent.await {
             batch.add_sent(message_id, confirm.map_err(|error| broker.error(&error))?);

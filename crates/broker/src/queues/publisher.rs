@@ -69,8 +69,8 @@ impl Publisher {
                 self.abandon_channel();
                 batch.fail_rest(&error.into());
             }
-            // A blocked connection is kept: it cannot be closed before the broker reads again, and each new one would be
-            // blocked as well.
+            // A blocked connection is kept: it cannot be closed before the broker reads again, and each new one would
+            // be blocked as well.
             Err(_) if self.is_blocked() => batch.fail_rest(&PublishError::Blocked),
             Err(_) => {
                 // The channel is abandoned, because its late confirms would be taken for those of the next call, and so

@@ -8,8 +8,8 @@ use super::confirms::{Batch, confirm_messages, publish_on};
 use crate::connection::close;
 use crate::{Broker, OutgoingMessage, PublishError};
 
-/// Publisher of messages that must not wait for each other. RabbitMQ handles nothing else on a channel for over a minute
-/// after a message for a quorum queue without a leader, so each group of messages has a channel of its own.
+/// Publisher of messages that must not wait for each other. RabbitMQ handles nothing else on a channel for over a
+/// minute after a message for a quorum queue without a leader, so each group of messages has a channel of its own.
 pub struct SeparatePublisher {
     broker: Broker,
     purpose: &'static str,
@@ -27,8 +27,8 @@ impl SeparatePublisher {
         Self { broker, purpose, connection: None }
     }
 
-    /// Publishes the messages of each group in their order, all groups at the same time. Returns the results in the same
-    /// order after at most this time.
+    /// Publishes the messages of each group in their order, all groups at the same time. Returns the results in the
+    /// same order after at most this time.
     pub async fn publish(
         &mut self,
         limit: Duration,

@@ -18,7 +18,8 @@ pub struct RowChange {
     pub key: String,
     /// Kind of the change.
     pub kind: RowChangeKind,
-    /// Columns that differ, with their values before and after. `None` is null, or the value of a row that does not exist.
+    /// Columns that differ, with their values before and after. `None` is null, or the value of a row that does not
+    /// exist.
     pub columns: Vec<(String, Option<String>, Option<String>)>,
 }
 

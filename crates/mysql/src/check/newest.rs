@@ -150,8 +150,8 @@ fn hours(duration: Duration) -> String {
     format!("{} h {} min", duration.whole_hours(), duration.whole_minutes() % 60)
 }
 
-/// Returns the time zone in which it is this number of minutes later than in UTC, or a little less: the newest order may
-/// be some minutes old. Most offsets are whole hours.
+/// Returns the time zone in which it is this number of minutes later than in UTC, or a little less: the newest order
+/// may be some minutes old. Most offsets are whole hours.
 fn zone_name(minutes: i64) -> Option<String> {
     let hours = minutes.div_euclid(60) + i64::from(minutes.rem_euclid(60) > 0);
     let sign = if hours < 0 { '-' } else { '+' };

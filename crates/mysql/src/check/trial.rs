@@ -27,8 +27,8 @@ struct TrialRunner<'a> {
 }
 
 impl Check<'_> {
-    /// Closes an order in a transaction, records the rows that this changes, and rolls back. If the file has statements for
-    /// payments, the payment of an order is tried as well.
+    /// Closes an order in a transaction, records the rows that this changes, and rolls back. If the file has statements
+    /// for payments, the payment of an order is tried as well.
     pub(super) async fn try_close(
         &mut self,
         columns: Columns,

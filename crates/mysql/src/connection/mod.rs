@@ -44,8 +44,8 @@ struct Connector {
 /// Maximum number of connections per process. More would not be faster, because customers change the same stock.
 const CONNECTIONS_MAX: usize = 4;
 
-/// Maximum number of prepared statements per connection. Each statement above it would cost 40 ms, while rows are locked:
-/// the driver sends two packets for it, and TCP holds the second one back.
+/// Maximum number of prepared statements per connection. Each statement above it would cost 40 ms, while rows are
+/// locked: the driver sends two packets for it, and TCP holds the second one back.
 const STATEMENTS_MAX: usize = 500;
 
 /// Time limit for opening a connection.
@@ -75,8 +75,8 @@ impl Connections {
         self.pool.manager().is_mariadb.load(Ordering::Relaxed)
     }
 
-    /// Does something with a connection. The connection returns to the pool only if that succeeds: otherwise it is closed,
-    /// which rolls back what it has begun.
+    /// Does something with a connection. The connection returns to the pool only if that succeeds: otherwise it is
+    /// closed, which rolls back what it has begun.
     pub(crate) async fn call<T>(
         &self,
         work: impl AsyncFnOnce(&mut MySqlConnection) -> Result<T, ShopError>,

@@ -26,8 +26,8 @@ pub(crate) trait ChangeRunner {
         let _ = (query, count);
     }
 
-    /// Runs a statement with the values of its parameters. Returns the number of rows that it matched, or `None` if it was
-    /// not run.
+    /// Runs a statement with the values of its parameters. Returns the number of rows that it matched, or `None` if it
+    /// was not run.
     async fn run(
         &mut self,
         connection: &mut MySqlConnection,
@@ -121,8 +121,8 @@ pub(crate) async fn apply(
     Err(ShopError::new(ShopFault::Refused, text))
 }
 
-/// Fails unless each order was changed. `waiting` may read other tables, in which an order can be paid although its own row
-/// is locked.
+/// Fails unless each order was changed. `waiting` may read other tables, in which an order can be paid although its own
+/// row is locked.
 fn check_all_matched(place: &str, matched: Option<u64>, orders: usize) -> Result<(), ShopError> {
     let orders = u64::try_from(orders).unwrap_or(u64::MAX);
     match matched {

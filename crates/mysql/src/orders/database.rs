@@ -34,8 +34,8 @@ pub struct ShopDatabase {
 /// Maximum number of orders per transaction. Customers wait for larger ones.
 pub(super) const TRANSACTION_ORDERS_MAX: usize = 32;
 
-/// Seconds for which a statement waits for a row that a customer has locked. Other customers wait meanwhile for the rows
-/// that the close has locked.
+/// Seconds for which a statement waits for a row that a customer has locked. Other customers wait meanwhile for the
+/// rows that the close has locked.
 const LOCK_WAIT_S: u32 = 1;
 
 impl ShopDatabase {
@@ -98,8 +98,8 @@ impl ShopDatabase {
         }
     }
 
-    /// Checks that orders can be loaded and closed, as far as that does not depend on single orders. Returns the time of
-    /// the database.
+    /// Checks that orders can be loaded and closed, as far as that does not depend on single orders. Returns the time
+    /// of the database.
     pub async fn ready(&self) -> Result<OffsetDateTime, ShopError> {
         self.connections
             .call(async |connection| {

@@ -1,5 +1,5 @@
-//! Orders with a common trade, as in a checkout with several sellers. They close together or not at all, because closing
-//! the trade takes the payment from each of them.
+//! Orders with a common trade, as in a checkout with several sellers. They close together or not at all, because
+//! closing the trade takes the payment from each of them.
 
 use std::collections::{BTreeSet, HashMap};
 

@@ -10,8 +10,8 @@ use crate::connection::{Blame, HeldRow, ShopError, ShopFault};
 use crate::file::ShopFile;
 use crate::value::Row;
 
-/// Rows for which a close has waited in vain. Customers wait meanwhile for everything that the close has locked, so others
-/// do not wait for these rows at all for some time, and then before they lock anything else.
+/// Rows for which a close has waited in vain. Customers wait meanwhile for everything that the close has locked, so
+/// others do not wait for these rows at all for some time, and then before they lock anything else.
 #[derive(Debug, Default)]
 pub(crate) struct HeldRows(Mutex<HashMap<HeldRow, Instant>>);
 

@@ -36,8 +36,8 @@ impl Locking<'_> {
         matches!(self, Self::Once { is_mariadb: true, .. }).then_some(CHANGE_WITHOUT_WAITING)
     }
 
-    /// Locks rows before the first change. Fails with a conflict if a customer holds a row for which the transaction may
-    /// not wait.
+    /// Locks rows before the first change. Fails with a conflict if a customer holds a row for which the transaction
+    /// may not wait.
     pub(super) async fn lock_rows(
         self,
         connection: &mut MySqlConnection,

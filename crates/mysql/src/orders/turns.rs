@@ -7,8 +7,8 @@ use tokio::time::timeout;
 
 use crate::statement::Query;
 
-/// Turns that closes take. Two at once would close a burst faster, but leave less of the server to customers, and they would
-/// meet each other's rows all the time.
+/// Turns that closes take. Two at once would close a burst faster, but leave less of the server to customers, and they
+/// would meet each other's rows all the time.
 #[derive(Default)]
 pub(super) struct Turns {
     /// Held by the close that changes rows or reads a whole table.
@@ -32,7 +32,8 @@ impl Turns {
         timeout(TURN_MAX, self.close.lock()).await.ok()
     }
 
-    /// Waits until no other process closes orders, if there may be one. Returns true if [`Self::end_shared`] must follow.
+    /// Waits until no other process closes orders, if there may be one. Returns true if [`Self::end_shared`] must
+    /// follow.
     pub(super) async fn next_shared(&self, connection: &mut MySqlConnection) -> bool {
         let last_conflict = *self.last_conflict.lock().unwrap_or_else(PoisonError::into_inner);
         let is_needed = last_conflict.is_some_and(|at| at.elapsed() < CONFLICT_AGE_MAX);

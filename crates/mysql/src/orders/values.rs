@@ -85,8 +85,8 @@ impl<'a> RowUpdate<'a> {
     }
 }
 
-/// Sorts rows by the values in the statement's condition. All transactions then lock SKUs in the same order, so that none
-/// waits for another in a circle.
+/// Sorts rows by the values in the statement's condition. All transactions then lock SKUs in the same order, so that
+/// none waits for another in a circle.
 pub(super) fn sorted<'a>(rows: &'a [Row], change: &Change) -> Vec<&'a Row> {
     let names: Vec<String> = change.statement.condition_parameters().map(str::to_lowercase).collect();
     let mut rows: Vec<&Row> = rows.iter().collect();

@@ -48,8 +48,8 @@ pub struct OrderTerms {
 /// Function that returns the beginning of a query for orders, up to `where`.
 type Select = fn(Schema<'_>) -> Query;
 
-/// Returns true if a single row may have made a query fail, such as a discount above an unsigned price. The query is then
-/// repeated by [`select_ids`], and loading each order shows which is at fault.
+/// Returns true if a single row may have made a query fail, such as a discount above an unsigned price. The query is
+/// then repeated by [`select_ids`], and loading each order shows which is at fault.
 fn is_fault_of_row<T>(result: &Result<T, ShopError>) -> bool {
     matches!(result, Err(error) if error.fault == ShopFault::Refused)
 }

@@ -79,8 +79,8 @@ impl NewOrders {
 }
 
 impl ShopDatabase {
-    /// Fails if the newest orders were created in the future, because the time zone is wrong then. Their deadlines would be
-    /// wrong, too, and old orders would count as new.
+    /// Fails if the newest orders were created in the future, because the time zone is wrong then. Their deadlines
+    /// would be wrong, too, and old orders would count as new.
     pub async fn check_time_zone(&self) -> Result<(), ShopError> {
         let ahead = self.read_orders(async |connection, schema| {
             let (orders, now) = (&self.file.orders, now(connection).await?);

@@ -18,7 +18,8 @@ pub(crate) struct Query {
 /// Size from which a packet takes no further statement. Servers refuse packets of some megabytes.
 const PACKET_BYTES: usize = 256 << 10;
 
-/// Maximum number of statements in a packet. A server with few cores runs a packet to its end before it returns to customers.
+/// Maximum number of statements in a packet. A server with few cores runs a packet to its end before it returns to
+/// customers.
 const PACKET_STATEMENTS: usize = 8;
 
 impl Query {
@@ -92,9 +93,9 @@ impl Query {
         text
     }
 
-    /// Changes rows with several statements in each packet: between two packets, customers wait for the rows that are locked.
-    /// `prefix` comes before each. Returns the number of rows that each statement matched, up to the first that failed, and
-    /// its error.
+    /// Changes rows with several statements in each packet: between two packets, customers wait for the rows that are
+    /// locked. `prefix` comes before each. Returns the number of rows that each statement matched, up to the first that
+    /// failed, and its error.
     pub(crate) async fn execute_all(
         queries: &[Self],
         prefix: &str,

@@ -110,8 +110,8 @@ impl Statement {
         Some((TableUse { database, alias: alias.unwrap_or_else(|| name.clone()), name, is_changed: false }, position))
     }
 
-    /// Returns a query for these columns of the rows that an `update` or `delete` with these values changes. Returns `None`
-    /// for other statements, and if a value is missing.
+    /// Returns a query for these columns of the rows that an `update` or `delete` with these values changes. Returns
+    /// `None` for other statements, and if a value is missing.
     pub(crate) fn rows_query<'v>(&self, columns: &str, values: impl Fn(&str) -> Option<&'v [Value]>) -> Option<Query> {
         let (tables, condition) = self.chosen_rows()?;
         let mut query = Query::new(&format!("select {columns} from "));

@@ -7,8 +7,8 @@ use time::OffsetDateTime;
 
 use crate::failure::Failure;
 
-/// Maximum difference between the clocks of this machine and of the database. Up to five minutes, only the times in logs
-/// depend on the former.
+/// Maximum difference between the clocks of this machine and of the database. Up to five minutes, only the times in
+/// logs depend on the former.
 const SKEW_MAX: time::Duration = time::Duration::seconds(5);
 
 /// Maximum number of comparisons of the clocks.

@@ -82,8 +82,8 @@ pub(super) async fn refused_orders(client: &Client) -> Result<Vec<Finding>, Stor
     Ok(client.query_value::<Vec<String>>(users, &[]).await?.into_iter().map(finding).collect())
 }
 
-/// Returns a finding for each user of the worker's role that may not write the rows about remote orders. Call it only if
-/// orders are in a service of the shop.
+/// Returns a finding for each user of the worker's role that may not write the rows about remote orders. Call it only
+/// if orders are in a service of the shop.
 pub async fn remote_order_findings(client: &Client) -> Result<Vec<Finding>, StoreError> {
     // A role without any right in this database belongs to another one.
     let users = "select coalesce(array_agg(quote_ident(u.rolname) order by quote_ident(u.rolname)), '{}')
