@@ -3,7 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use anyhow::bail;
 use async_trait::async_trait;
+use axum::extract::State;
 use broker::{Broker, Management, Topology};
 use database::{Client, SqlxPool};
 use order::Lanes;
@@ -46,34 +48,28 @@ pub struct Context {
     pub shutdown: CancellationToken,
 }
 
-/// Runs the checks that the command line also has.
+/// Runs the checks that the command line also has. An error is a sentence for the operator.
 #[async_trait]
 pub trait CheckRunner: Send + Sync {
     /// Returns the report of `overdue doctor` as JSON: `findings`, each with `object`, `problem` and `advice`, and
     /// `unchecked`.
-    ///
-    /// # Errors
-    /// A sentence for the operator if the check cannot run.
     async fn doctor(&self) -> Result<String, String>;
 
     /// Returns the report of `overdue audit` as JSON: `clean`, `orders` and `checks`, each with `name`, `rule`,
     /// `violations` and `examples`.
-    ///
-    /// # Errors
-    /// A sentence for the operator if the check cannot run.
     async fn audit(&self) -> Result<String, String>;
 
     /// Returns the report of `overdue watch`, or `None` if the deployment has never watched.
-    ///
-    /// # Errors
-    /// A sentence for the operator if the report cannot be made.
     async fn watch(&self) -> Result<Option<watch::Report>, String>;
 }
+
+/// Extractor of the [`Console`], for handlers.
+pub(crate) type ConsoleState = State<Arc<Console>>;
 
 /// State that all requests share.
 pub(crate) struct Console {
     pub(crate) context: Context,
-    pub(crate) snapshots: Snapshots,
+    pub(crate) snapshots: Arc<Snapshots>,
     pub(crate) refusal_limiter: RefusalLimiter,
     pub(crate) watch_report: ReportCache,
     pub(crate) warnings: trace::Throttle,
@@ -85,15 +81,20 @@ impl Console {
         let queues = match (context.management.take(), &context.broker) {
             (Some((management, vhost)), _) => Queues::Management(management, vhost),
             (None, Some(broker)) => Queues::Amqp(Box::new((broker.clone(), context.topology.clone()))),
-            (None, None) => Queues::Nowhere,
+            (None, None) => Queues::NotConfigured,
         };
         Self {
-            snapshots: Snapshots::new(context.client.clone(), queues),
+            snapshots: Arc::new(Snapshots::new(context.client.clone(), queues)),
             context,
             refusal_limiter: RefusalLimiter::default(),
             watch_report: ReportCache::default(),
             warnings: trace::Throttle::default(),
         }
+    }
+
+    /// Returns a handle to the database, for the tables of `store`.
+    pub(crate) fn client(&self) -> Client {
+        self.context.client.clone()
     }
 
     /// Returns true if the shop has the orders.
@@ -102,10 +103,10 @@ impl Console {
     }
 
     /// Fails if the shop has the orders, because then only the shop can change them.
-    pub(crate) fn check_orders_are_local(&self) -> Result<(), String> {
+    pub(crate) fn check_orders_are_local(&self) -> anyhow::Result<()> {
         match &self.context.shop {
             None => Ok(()),
-            Some(place) => Err(format!("orders are in {place}: change them there")),
+            Some(place) => bail!("orders are in {place}: change them there"),
         }
     }
 }

@@ -33,6 +33,7 @@ mod router;
 #[cfg(test)]
 mod samples;
 mod snapshot;
+mod template_helpers;
 mod text;
 mod users;
 mod users_file;

@@ -30,12 +30,8 @@ pub(crate) const LANGUAGE_COOKIE: &str = "overdue_language";
 impl PageRequest {
     pub(crate) fn new(visitor: Visitor, uri: &Uri, headers: &HeaderMap) -> Self {
         let query = Parameters::parse(uri.query().unwrap_or_default().as_bytes());
-        let every = query
-            .get("every")
-            .parse()
-            .ok()
-            .filter(|every| REFRESH_INTERVALS.contains(every))
-            .unwrap_or(REFRESH_INTERVALS[0]);
+        let chosen = query.get("every").parse().ok().filter(|every| REFRESH_INTERVALS.contains(every));
+        let every = chosen.unwrap_or(REFRESH_INTERVALS[0]);
         let path = uri.path().to_owned();
         Self { visitor, language: language(headers), requested: path.clone(), path, query, every }
     }
@@ -76,10 +72,13 @@ impl PageRequest {
 
     /// Returns the link to this page.
     pub(crate) fn here(&self) -> String {
-        self.here_with(
-            "every",
-            &if self.every == REFRESH_INTERVALS[0] { String::new() } else { self.every.to_string() },
-        )
+        self.here_every(self.every)
+    }
+
+    /// Returns the link to this page with a refresh interval. The default interval is left out.
+    pub(crate) fn here_every(&self, every: u32) -> String {
+        let value = if every == REFRESH_INTERVALS[0] { String::new() } else { every.to_string() };
+        self.here_with("every", &value)
     }
 
     /// Returns the link to this page with another value in its query.

@@ -11,12 +11,12 @@ use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use http::header::{CACHE_CONTROL, SET_COOKIE, VARY, WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS};
 use http::{HeaderValue, Method, StatusCode};
-use store::{NewAction, OperatorActions};
+use store::OperatorActions;
 
 use crate::access::{AccessError, foreign_origin};
-use crate::actions::{Action, subject_of};
+use crate::actions::{ActionRequest, new_record};
 use crate::asset;
-use crate::console::{Console, Context};
+use crate::console::{Console, ConsoleState, Context};
 use crate::page::{
     actions, checks, failure, gateways, lanes, now, order, orders, parked, processes, refunds, timers, watch,
 };
@@ -74,8 +74,7 @@ pub fn router(context: Context) -> Router {
         .route("/console/", get(now::show))
         .route("/console/{*rest}", get(not_found))
         // The layer that is added last runs first.
-        .layer(from_fn_with_state(Arc::clone(&console), refuse_changes_by_viewers))
-        .layer(from_fn_with_state(Arc::clone(&console), refuse_foreign_pages))
+        .layer(from_fn_with_state(Arc::clone(&console), authorize))
         .layer(from_fn_with_state(Arc::clone(&console), authenticate))
         .with_state(console);
     // Assets need no login, because the page that asks for the password loads them, too.
@@ -97,7 +96,7 @@ async fn add_security_headers(request: Request, next: Next) -> Response {
 }
 
 /// Identifies the user, and adds the [`PageRequest`] that the handlers need.
-async fn authenticate(State(console): State<Arc<Console>>, mut request: Request, next: Next) -> Response {
+async fn authenticate(console: ConsoleState, mut request: Request, next: Next) -> Response {
     let peer = request.extensions().get::<IpAddr>().copied();
     let original = request.extensions().get::<OriginalUri>().map(|OriginalUri(uri)| uri.path().to_owned());
     if original.is_some_and(|original| original != request.uri().path()) {
@@ -120,80 +119,57 @@ async fn authenticate(State(console): State<Arc<Console>>, mut request: Request,
             if was_wrong && let Some(more) = console.warnings.lets_through("password") {
                 tracing::warn!(?peer, more, "console login failed: wrong user name or password");
             }
-            let mut response = no_access(StatusCode::UNAUTHORIZED, language.texts().login_required);
-            let challenge = HeaderValue::from_static("Basic realm=\"Overdue\", charset=\"UTF-8\"");
-            response.headers_mut().insert(WWW_AUTHENTICATE, challenge);
-            response
+            let challenge = [(WWW_AUTHENTICATE, "Basic realm=\"Overdue\", charset=\"UTF-8\"")];
+            (challenge, no_access(StatusCode::UNAUTHORIZED, language.texts().login_required)).into_response()
         }
     }
 }
 
-/// Refuses changes that another site's page requests in the name of a user who is logged in.
-async fn refuse_foreign_pages(
-    State(console): State<Arc<Console>>,
+/// Refuses changes that another site's page requests in the name of a user who is logged in, and all changes by users
+/// with the role `look`. No other code checks the role before a change, so pages must not change anything when they are
+/// read.
+async fn authorize(
+    console: ConsoleState,
     Extension(page_request): Extension<PageRequest>,
     request: Request,
     next: Next,
 ) -> Response {
-    match foreign_origin(request.method(), request.headers()) {
-        None => next.run(request).await,
-        Some(why) => refuse(&console, &page_request, request, &why).await,
+    if let Some(why) = foreign_origin(request.method(), request.headers()) {
+        return refuse(&console, &page_request, request, &why).await;
     }
-}
-
-/// Refuses all changes by users with the role `look`. No other code checks the role before a change, so pages must not
-/// change anything when they are read.
-async fn refuse_changes_by_viewers(
-    State(console): State<Arc<Console>>,
-    Extension(page_request): Extension<PageRequest>,
-    request: Request,
-    next: Next,
-) -> Response {
-    if page_request.may_act() || matches!(*request.method(), Method::GET | Method::HEAD) {
-        return next.run(request).await;
+    if !page_request.may_act() && !matches!(*request.method(), Method::GET | Method::HEAD) {
+        return refuse(&console, &page_request, request, page_request.texts().why_disabled).await;
     }
-    refuse(&console, &page_request, request, page_request.texts().why_disabled).await
+    next.run(request).await
 }
 
 /// Records a refused action and responds with the reason. The action is refused even if it cannot be recorded.
 async fn refuse(console: &Console, page_request: &PageRequest, request: Request, why: &str) -> Response {
-    let path = request.uri().path().to_owned();
+    let action = request.uri().path().strip_prefix("/console/act/").and_then(|slug| slug.parse().ok());
     let body = to_bytes(request.into_body(), FORM_BYTES_MAX).await.unwrap_or_default();
-    let action = path.strip_prefix("/console/act/").and_then(Action::parse);
-    let refused = NewAction {
-        operator: page_request.visitor.name.clone(),
-        role: page_request.visitor.role.as_str().to_owned(),
-        address: page_request.visitor.address.clone(),
-        action: action.map_or_else(|| "unknown".to_owned(), Action::name),
-        subject: subject_of(action, &Parameters::parse(&body)),
-        note: None,
-        before: None,
-        total: None,
-    };
+    let refused = new_record(&page_request.visitor, action, &Parameters::parse(&body));
     if !console.refusal_limiter.allows(&refused.operator) {
         if let Some(more) = console.warnings.lets_through("refusals") {
             let operator = refused.operator;
             tracing::warn!(operator, more, "too many refused actions of this operator; some are not recorded");
         }
-    } else if let Err(error) = OperatorActions::new(console.context.client.clone()).refused(&refused, why).await {
+    } else if let Err(error) = OperatorActions::new(console.client()).refused(&refused, why).await {
         tracing::warn!(%error, "cannot record a refused action");
     }
     failure::refused(console, page_request.clone(), why).await
 }
 
 async fn run_action(
-    State(console): State<Arc<Console>>,
-    Extension(request): Extension<PageRequest>,
+    State(console): ConsoleState,
+    Extension(page): Extension<PageRequest>,
     Path(slug): Path<String>,
     body: Bytes,
 ) -> Response {
-    match Action::parse(&slug) {
-        Some(action) => crate::actions::run(console, request, action, &Parameters::parse(&body)).await,
-        None => failure::not_found(&console, request).await,
-    }
+    let Ok(action) = slug.parse() else { return failure::not_found(&console, page).await };
+    crate::actions::run(ActionRequest { console, page, action, form: Parameters::parse(&body) }).await
 }
 
-async fn not_found(State(console): State<Arc<Console>>, Extension(request): Extension<PageRequest>) -> Response {
+async fn not_found(console: ConsoleState, Extension(request): Extension<PageRequest>) -> Response {
     failure::not_found(&console, request).await
 }
 
@@ -203,11 +179,7 @@ async fn choose_language(Extension(request): Extension<PageRequest>) -> Response
     let language = Language::parse(request.query.get("to")).unwrap_or(request.language);
     // Without a path, the cookie applies to the folder of this address, below whatever path a proxy serves it.
     let cookie = format!("{LANGUAGE_COOKIE}={}; Max-Age=31536000; SameSite=Lax; HttpOnly", language.code());
-    let mut response = Redirect::to(&request.link_to(back)).into_response();
-    if let Ok(cookie) = HeaderValue::from_str(&cookie) {
-        response.headers_mut().insert(SET_COOKIE, cookie);
-    }
-    response
+    ([(SET_COOKIE, cookie)], Redirect::to(&request.link_to(back))).into_response()
 }
 
 /// Returns true if a redirect to `path` stays within the console.
@@ -219,6 +191,7 @@ fn is_console_path(path: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::Action;
 
     #[test]
     fn a_choice_of_language_redirects_only_within_the_console() {
@@ -234,8 +207,8 @@ mod tests {
 
     #[test]
     fn every_action_has_a_name_of_its_own() {
-        for action in Action::ALL {
-            assert_eq!(Action::parse(action.slug()), Some(action));
+        for &action in Action::ALL {
+            assert_eq!(action.slug().parse(), Ok(action));
             assert!(action.name().contains('.'));
         }
     }

@@ -14,7 +14,7 @@ use crate::access::Visitor;
 use crate::layout::Layout;
 use crate::page_request::PageRequest;
 use crate::paid_meter::PaidRate;
-use crate::snapshot::{Books, LastAnswer, Snapshot};
+use crate::snapshot::{DatabaseState, LastResponse, Snapshot};
 use crate::text::Language;
 use crate::users_file::Role;
 
@@ -48,7 +48,7 @@ pub(crate) fn process() -> ProcessRow {
     ProcessRow { heartbeat, seen_at: now(), silent_for: Duration::ZERO, up_for: Duration::from_secs(9_000) }
 }
 
-pub(crate) fn books() -> Books {
+pub(crate) fn database() -> DatabaseState {
     let lateness = Lateness { counts: vec![0, 900, 180], max: Duration::from_millis(48) };
     let gateway = RegisteredGateway {
         name: "wechat".to_owned(),
@@ -59,7 +59,7 @@ pub(crate) fn books() -> Books {
         is_gone: false,
         owner: None,
     };
-    Books {
+    DatabaseState {
         mode: store::Mode::Closing,
         overview: Overview {
             now: now(),
@@ -98,19 +98,23 @@ pub(crate) fn queues() -> Vec<QueueState> {
     lanes.into_iter().chain([queue("overdue.v1.due.0", Some(4), 2), queue("overdue.v1.parked", Some(0), 1)]).collect()
 }
 
-pub(crate) fn answered<T>(value: T) -> LastAnswer<T> {
-    LastAnswer { last: Some((Arc::new(value), now())), outage: None }
+pub(crate) fn answered<T>(value: T) -> LastResponse<T> {
+    LastResponse { last: Some((Arc::new(value), now())), outage: None }
 }
 
-pub(crate) fn unanswered<T>() -> LastAnswer<T> {
-    LastAnswer { last: None, outage: Some((now(), "connection refused".to_owned())) }
+pub(crate) fn unanswered<T>() -> LastResponse<T> {
+    LastResponse { last: None, outage: Some((now(), "connection refused".to_owned())) }
 }
 
-pub(crate) fn layout(language: Language, books: LastAnswer<Books>, queues: LastAnswer<Vec<QueueState>>) -> Layout {
+pub(crate) fn layout(
+    language: Language,
+    database: LastResponse<DatabaseState>,
+    queues: LastResponse<Vec<QueueState>>,
+) -> Layout {
     let visitor = Visitor { name: "alice".to_owned(), role: Role::Act, address: None };
     let headers = HeaderMap::from_iter([("accept-language".parse().unwrap(), language.code().parse().unwrap())]);
     let request = PageRequest::new(visitor, &"/console".parse().unwrap(), &headers);
     let t = request.texts();
-    let snapshot = Snapshot { books, queues };
+    let snapshot = Snapshot { database, queues };
     Layout { request, t, title: t.now.to_owned(), snapshot, now: now(), notice: None, refreshes: true }
 }

@@ -7,20 +7,15 @@ use std::time::{Duration, Instant};
 use broker::{Broker, Management, QueueState, Topology};
 use database::Client;
 use store::{
-    ActionRow, MinuteTotals, Mode, OperatorActions, Overview, ParkedGroup, ParkedTable, ProcessRow, Processes,
-    RegisteredGateway, ShopOutage, ShopSearch, StoppedEndpoint, StoppedEndpoints, StoreError,
+    ActionRow, CircuitState, MinuteTotals, Mode, OperatorActions, Overview, ParkedGroup, ParkedTable, ProcessRow,
+    Processes, RegisteredGateway, ShopOutage, ShopSearch, StoppedEndpoint, StoppedEndpoints, StoreError,
 };
 use time::OffsetDateTime;
 use tokio::time::timeout;
 
 use crate::paid_meter::{PaidMeter, PaidRate};
 
-#[derive(Clone)]
 pub(crate) struct Snapshots {
-    inner: Arc<Inner>,
-}
-
-struct Inner {
     client: Client,
     queues: Queues,
     state: Mutex<State>,
@@ -34,35 +29,34 @@ pub(crate) enum Queues {
     Management(Management, String),
     Amqp(Box<(Broker, Topology)>),
     /// The process has no access to RabbitMQ.
-    Nowhere,
+    NotConfigured,
 }
 
+#[derive(Default)]
 struct State {
     snapshot: Snapshot,
     refreshed_at: Option<Instant>,
     queues_refreshed_at: Option<Instant>,
-    /// Minutes that were loaded already; finished ones do not change.
-    minutes: Vec<MinuteTotals>,
     paid_meter: PaidMeter,
 }
 
 /// `Snapshot` is the state of both servers at about the same time.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(crate) struct Snapshot {
-    pub(crate) books: LastAnswer<Books>,
-    pub(crate) queues: LastAnswer<Vec<QueueState>>,
+    pub(crate) database: LastResponse<DatabaseState>,
+    pub(crate) queues: LastResponse<Vec<QueueState>>,
 }
 
-/// `LastAnswer` keeps the last answer of a server while the server does not answer.
-pub(crate) struct LastAnswer<T> {
-    /// Answer and its time, by this machine's clock.
+/// `LastResponse` keeps the last response of a server while the server does not respond.
+pub(crate) struct LastResponse<T> {
+    /// Response and its time, by this machine's clock.
     pub(crate) last: Option<(Arc<T>, OffsetDateTime)>,
-    /// Time of the first failed query, and the newest error; `None` means that the server answers.
+    /// Time of the first failed query, and the newest error; `None` means that the server responds.
     pub(crate) outage: Option<(OffsetDateTime, String)>,
 }
 
-/// `Books` is everything that the pages share from the database.
-pub(crate) struct Books {
+/// `DatabaseState` is everything that the pages share from the database.
+pub(crate) struct DatabaseState {
     pub(crate) mode: Mode,
     pub(crate) overview: Overview,
     pub(crate) processes: Vec<ProcessRow>,
@@ -83,7 +77,7 @@ const FRESH_FOR: Duration = Duration::from_millis(1_900);
 /// Maximum age of the queues' figures, which RabbitMQ itself updates every five seconds.
 const QUEUES_FRESH_FOR: Duration = Duration::from_secs(5);
 
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Time for which a page waits for a refresh if it has an older snapshot to show.
 const WAIT: Duration = Duration::from_millis(50);
@@ -97,23 +91,25 @@ pub(crate) const GROUP_MAX: i64 = 1_000;
 /// Maximum number of unfinished actions that are loaded.
 const UNDER_WAY_MAX: i64 = 50;
 
-impl<T> Clone for LastAnswer<T> {
+impl<T> Clone for LastResponse<T> {
     fn clone(&self) -> Self {
         Self { last: self.last.clone(), outage: self.outage.clone() }
     }
 }
 
-impl<T> LastAnswer<T> {
-    fn none() -> Self {
+impl<T> Default for LastResponse<T> {
+    fn default() -> Self {
         Self { last: None, outage: None }
     }
+}
 
+impl<T> LastResponse<T> {
     pub(crate) fn value(&self) -> Option<&T> {
         self.last.as_ref().map(|(value, _)| value.as_ref())
     }
 
-    fn update(&mut self, answer: Result<T, String>) {
-        match answer {
+    fn update(&mut self, response: Result<T, String>) {
+        match response {
             Ok(value) => (self.last, self.outage) = (Some((Arc::new(value), OffsetDateTime::now_utc())), None),
             Err(error) => {
                 let since = self.outage.as_ref().map_or_else(OffsetDateTime::now_utc, |(since, _)| *since);
@@ -123,36 +119,39 @@ impl<T> LastAnswer<T> {
     }
 }
 
+impl DatabaseState {
+    /// Returns the processes that send heartbeats.
+    pub(crate) fn running_processes(&self) -> impl Iterator<Item = &ProcessRow> {
+        self.processes.iter().filter(|process| !process.is_silent())
+    }
+
+    /// Returns the circuit breakers of all running processes.
+    pub(crate) fn circuits(&self) -> impl Iterator<Item = &CircuitState> {
+        self.running_processes().flat_map(|process| &process.heartbeat.circuits)
+    }
+}
+
 impl Snapshots {
     pub(crate) fn new(client: Client, queues: Queues) -> Self {
-        let state = State {
-            snapshot: Snapshot { books: LastAnswer::none(), queues: LastAnswer::none() },
-            refreshed_at: None,
-            queues_refreshed_at: None,
-            minutes: Vec::new(),
-            paid_meter: PaidMeter::default(),
-        };
-        let refreshing = tokio::sync::Mutex::new(());
-        Self { inner: Arc::new(Inner { client, queues, state: Mutex::new(state), refreshing }) }
+        Self { client, queues, state: Mutex::default(), refreshing: tokio::sync::Mutex::default() }
     }
 
     /// Returns true if the process has access to RabbitMQ.
-    pub(crate) fn knows_queues(&self) -> bool {
-        !matches!(self.inner.queues, Queues::Nowhere)
+    pub(crate) fn has_broker(&self) -> bool {
+        !matches!(self.queues, Queues::NotConfigured)
     }
 
     pub(crate) fn by_management(&self) -> bool {
-        matches!(self.inner.queues, Queues::Management(..))
+        matches!(self.queues, Queues::Management(..))
     }
 
     /// Returns the latest snapshot, and starts a refresh if it is old. Only the first page waits for the refresh to
     /// end.
-    pub(crate) async fn latest(&self) -> Snapshot {
+    pub(crate) async fn latest(self: &Arc<Self>) -> Snapshot {
         let refreshed_at = self.state().refreshed_at;
         if refreshed_at.is_none_or(|at| at.elapsed() >= FRESH_FOR) {
-            let this = self.clone();
-            let refresh = tokio::spawn(async move { this.refresh().await });
-            let wait = if refreshed_at.is_some() { WAIT } else { 2 * ANSWER_TIMEOUT };
+            let refresh = tokio::spawn(Arc::clone(self).refresh());
+            let wait = if refreshed_at.is_some() { WAIT } else { 2 * RESPONSE_TIMEOUT };
             // A refresh that takes longer goes on in its task.
             let _ = timeout(wait, refresh).await;
         }
@@ -160,37 +159,31 @@ impl Snapshots {
     }
 
     /// Refreshes the snapshot at once, because an action has changed something.
-    pub(crate) async fn renew(&self) {
+    pub(crate) async fn renew(self: &Arc<Self>) {
         self.state().refreshed_at = None;
-        let this = self.clone();
-        let _ = timeout(ANSWER_TIMEOUT, tokio::spawn(async move { this.refresh().await })).await;
+        let _ = timeout(RESPONSE_TIMEOUT, tokio::spawn(Arc::clone(self).refresh())).await;
     }
 
     /// Queries the servers, unless another caller has just done so.
-    async fn refresh(&self) {
-        let _refreshing = self.inner.refreshing.lock().await;
+    async fn refresh(self: Arc<Self>) {
+        let _refreshing = self.refreshing.lock().await;
         let (is_old, queues_are_old, minutes) = {
             let state = self.state();
             let is_old = state.refreshed_at.is_none_or(|at| at.elapsed() >= FRESH_FOR);
             let queues_are_old = state.queues_refreshed_at.is_none_or(|at| at.elapsed() >= QUEUES_FRESH_FOR);
-            (is_old, queues_are_old, state.minutes.clone())
+            // Minutes that were loaded already are kept, because finished ones do not change.
+            (is_old, queues_are_old, state.snapshot.database.value().map_or_else(Vec::new, |last| last.minutes.clone()))
         };
         if !is_old {
             return;
         }
-        let queues = async {
-            match queues_are_old {
-                true => self.inner.queues.query().await,
-                false => None,
-            }
-        };
-        let (mut books, queues) = tokio::join!(within_timeout(load_books(&self.inner.client, minutes)), queues);
+        let queues = async { if queues_are_old { self.queues.query().await } else { None } };
+        let (mut database, queues) = tokio::join!(within_timeout(load_database_state(&self.client, minutes)), queues);
         let mut state = self.state();
-        if let Ok(books) = &mut books {
-            state.minutes.clone_from(&books.minutes);
-            books.paid_rate = state.paid_meter.read(&books.processes, books.overview.now);
+        if let Ok(database) = &mut database {
+            database.paid_rate = state.paid_meter.read(&database.processes, database.overview.now);
         }
-        state.snapshot.books.update(books);
+        state.snapshot.database.update(database);
         state.refreshed_at = Some(Instant::now());
         if let Some(queues) = queues {
             state.snapshot.queues.update(queues);
@@ -199,7 +192,7 @@ impl Snapshots {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.inner.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -209,7 +202,7 @@ impl Queues {
         let mut queues = match self {
             Self::Management(management, vhost) => within_timeout(management.queues(vhost)).await,
             Self::Amqp(both) => within_timeout(broker::queue_depths(&both.1, &both.0)).await,
-            Self::Nowhere => return None,
+            Self::NotConfigured => return None,
         };
         if let Ok(queues) = &mut queues {
             queues.retain(|queue| queue.name.starts_with("overdue."));
@@ -220,22 +213,22 @@ impl Queues {
 }
 
 async fn within_timeout<T, E: std::fmt::Display>(query: impl Future<Output = Result<T, E>>) -> Result<T, String> {
-    match timeout(ANSWER_TIMEOUT, query).await {
-        Ok(answer) => answer.map_err(|error| error.to_string()),
-        Err(_) => Err(format!("no answer within {} s", ANSWER_TIMEOUT.as_secs())),
+    match timeout(RESPONSE_TIMEOUT, query).await {
+        Ok(response) => response.map_err(|error| error.to_string()),
+        Err(_) => Err(format!("no answer within {} s", RESPONSE_TIMEOUT.as_secs())),
     }
 }
 
-/// Loads the books. Of `minutes`, which were loaded before, the last two are loaded again: the last one may not have
+/// Loads the state of the database. Of `minutes`, which were loaded before, the last two are loaded again: the last one may not have
 /// been over, and heartbeats for the one before it may have been outstanding.
-async fn load_books(client: &Client, mut minutes: Vec<MinuteTotals>) -> Result<Books, StoreError> {
+async fn load_database_state(client: &Client, mut minutes: Vec<MinuteTotals>) -> Result<DatabaseState, StoreError> {
     let processes = Processes::new(client.clone());
     let since = minutes.last().map(|minute| minute.at - Duration::from_secs(60));
     minutes.retain(|minute| since.is_some_and(|since| minute.at < since));
     minutes.extend(processes.minutes(MINUTES, since).await?);
     let first = minutes.len().saturating_sub(MINUTES as usize + 1);
     minutes.drain(..first);
-    Ok(Books {
+    Ok(DatabaseState {
         mode: Mode::of(client).await?,
         overview: store::overview(client).await?,
         processes: processes.all().await?,
@@ -255,7 +248,7 @@ mod tests {
 
     #[test]
     fn the_last_answer_stays_and_an_outage_has_one_begin() {
-        let mut answer = LastAnswer::none();
+        let mut answer = LastResponse::default();
         answer.update(Ok(1));
         answer.update(Err("refused".to_owned()));
         let since = answer.outage.clone().unwrap().0;

@@ -22,7 +22,7 @@ pub struct Users {
     /// wrong. Browsers send the password with every request, and Argon2 is slow on purpose. Wrong ones are kept because
     /// an open page goes on sending an old password.
     logins: Mutex<HashMap<[u8; 32], Option<String>>>,
-    /// Secret of this process that makes the fingerprints useless elsewhere.
+    /// Secret of this process that makes the fingerprints useless outside it.
     pepper: [u8; 32],
     /// Limits how many processors hash passwords, because orders need them too.
     hashing: Arc<Semaphore>,
@@ -62,9 +62,6 @@ impl Users {
     }
 
     /// Reads a TOML file that has a table with role and password for each user.
-    ///
-    /// # Errors
-    /// [`InvalidUsers`] with the file's name.
     pub fn read(file: &Path) -> Result<Self, InvalidUsers> {
         let bad = |reason: String| InvalidUsers(format!("{}: {reason}", file.display()));
         let text = text::read(file).map_err(|error| bad(error.to_string()))?;
@@ -79,9 +76,6 @@ impl Users {
     }
 
     /// Parses the content of a file.
-    ///
-    /// # Errors
-    /// [`InvalidUsers`] with the line, if the TOML parser reports one.
     pub fn parse(text: &str) -> Result<Self, InvalidUsers> {
         Ok(Self { by_name: users_file::parse(text)?, ..Self::none() })
     }
@@ -152,15 +146,10 @@ impl Users {
 
 /// Hashes a password for the file of users: Argon2id with the parameters that OWASP recommends
 /// (<https://cheatsheetseries.owasp.org/cheatsheets/Password_Storage_Cheat_Sheet.html>).
-///
-/// # Errors
-/// A sentence if the password cannot be hashed.
 pub fn hash_password(password: &str) -> Result<String, String> {
     let salt = SaltString::generate(&mut OsRng);
-    Argon2::default()
-        .hash_password(password.as_bytes(), &salt)
-        .map(|hash| hash.to_string())
-        .map_err(|error| error.to_string())
+    let hash = Argon2::default().hash_password(password.as_bytes(), &salt);
+    hash.map(|hash| hash.to_string()).map_err(|error| error.to_string())
 }
 
 /// Hash of an unknown password, against which the passwords of unknown users are checked.

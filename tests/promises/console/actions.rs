@@ -25,7 +25,7 @@ async fn who_may_look_changes_nothing_by_any_route_and_it_is_on_record() {
         ("name", "wechat"),
         ("note", "x"),
     ];
-    for action in Action::ALL {
+    for &action in Action::ALL {
         let response = stage.act(LOOKS, action.slug(), &form).await;
         assert_eq!(response.status(), StatusCode::FORBIDDEN, "{}", action.slug());
         let refused = format!(

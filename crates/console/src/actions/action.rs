@@ -1,5 +1,8 @@
+use strum::{EnumString, IntoStaticStr, VariantArray};
+
 /// Action that an operator can start. Its form is posted to `/console/act/` followed by [`Action::slug`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, EnumString, IntoStaticStr, VariantArray)]
+#[strum(serialize_all = "kebab-case")]
 pub enum Action {
     /// Close an order now.
     OrderClose,
@@ -41,59 +44,17 @@ pub enum Action {
 
 impl Action {
     /// Every action.
-    pub const ALL: [Self; 18] = [
-        Self::OrderClose,
-        Self::OrderExtend,
-        Self::OrderLook,
-        Self::ParkedRequeue,
-        Self::ParkedDrop,
-        Self::ParkedRestore,
-        Self::RefundResolve,
-        Self::RefundRetry,
-        Self::PaymentAccept,
-        Self::PaymentReturn,
-        Self::CircuitProbe,
-        Self::EndpointStop,
-        Self::EndpointResume,
-        Self::ProcessForget,
-        Self::TimerFire,
-        Self::TimerCancel,
-        Self::DoctorRun,
-        Self::AuditRun,
-    ];
+    pub const ALL: &[Self] = Self::VARIANTS;
 
-    /// Returns the last segment of the path to which the action's form is posted.
+    /// Returns the last segment of the path to which the action's form is posted, such as `order-close`.
     #[must_use]
     pub fn slug(self) -> &'static str {
-        match self {
-            Self::OrderClose => "order-close",
-            Self::OrderExtend => "order-extend",
-            Self::OrderLook => "order-look",
-            Self::ParkedRequeue => "parked-requeue",
-            Self::ParkedDrop => "parked-drop",
-            Self::ParkedRestore => "parked-restore",
-            Self::RefundResolve => "refund-resolve",
-            Self::RefundRetry => "refund-retry",
-            Self::PaymentAccept => "payment-accept",
-            Self::PaymentReturn => "payment-return",
-            Self::CircuitProbe => "circuit-probe",
-            Self::EndpointStop => "endpoint-stop",
-            Self::EndpointResume => "endpoint-resume",
-            Self::ProcessForget => "process-forget",
-            Self::TimerFire => "timer-fire",
-            Self::TimerCancel => "timer-cancel",
-            Self::DoctorRun => "doctor-run",
-            Self::AuditRun => "audit-run",
-        }
+        self.into()
     }
 
     /// Returns the name under which the action is recorded, such as `order.close`.
     #[must_use]
     pub fn name(self) -> String {
         self.slug().replace('-', ".")
-    }
-
-    pub(crate) fn parse(slug: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|action| action.slug() == slug)
     }
 }

@@ -1,20 +1,52 @@
+use store::NewAction;
+
 use super::action::Action;
+use crate::access::Visitor;
+use crate::format::{encode, order_path};
+use crate::page::parked::selection::back_path;
 use crate::parameters::Parameters;
 
-/// Returns the subject under which an action is recorded: the form field that the action itself uses.
-pub(crate) fn subject_of(action: Option<Action>, form: &Parameters) -> String {
-    let field = match action {
-        Some(Action::OrderClose | Action::OrderExtend | Action::OrderLook) => "order",
-        Some(Action::RefundResolve | Action::RefundRetry | Action::PaymentAccept | Action::PaymentReturn) => {
-            "refund_no"
+/// Returns the row for `operator_actions`. `None` stands for an unknown action.
+pub(crate) fn new_record(visitor: &Visitor, action: Option<Action>, form: &Parameters) -> NewAction {
+    NewAction {
+        operator: visitor.name.clone(),
+        role: visitor.role.as_str().to_owned(),
+        address: visitor.address.clone(),
+        action: action.map_or_else(|| "unknown".to_owned(), Action::name),
+        subject: action.map_or_else(|| "-".to_owned(), |action| subject_and_page(action, form).0),
+        note: None,
+        before: None,
+        total: None,
+    }
+}
+
+/// Returns the subject under which an action is recorded, which is the form field that the action itself uses, and the
+/// path of the page that shows the result.
+pub(super) fn subject_and_page(action: Action, form: &Parameters) -> (String, String) {
+    let field = |name| storable(form.exact(name).unwrap_or("-"));
+    match action {
+        Action::OrderClose | Action::OrderExtend | Action::OrderLook => {
+            (field("order"), order_path(form.exact("order").unwrap_or_default()))
         }
-        Some(Action::CircuitProbe | Action::EndpointStop | Action::EndpointResume) => "name",
-        Some(Action::ProcessForget) => "process",
-        Some(Action::TimerFire | Action::TimerCancel) => "timer",
-        Some(Action::ParkedRequeue | Action::ParkedDrop | Action::ParkedRestore) => return messages(form),
-        Some(Action::DoctorRun | Action::AuditRun) | None => "",
-    };
-    storable(form.exact(field).unwrap_or("-"))
+        Action::ParkedRequeue | Action::ParkedDrop | Action::ParkedRestore => (messages(form), back_path(form)),
+        Action::RefundResolve | Action::RefundRetry | Action::PaymentAccept | Action::PaymentReturn => {
+            (field("refund_no"), "/console/refunds".to_owned())
+        }
+        Action::CircuitProbe | Action::EndpointStop | Action::EndpointResume => {
+            (field("name"), "/console/gateways".to_owned())
+        }
+        Action::ProcessForget => (field("process"), "/console/processes".to_owned()),
+        Action::TimerFire | Action::TimerCancel => (field("timer"), timers_path(form)),
+        Action::DoctorRun => ("-".to_owned(), "/console/doctor".to_owned()),
+        Action::AuditRun => ("-".to_owned(), "/console/audit".to_owned()),
+    }
+}
+
+fn timers_path(form: &Parameters) -> String {
+    match form.exact("timer").and_then(|timer| timer.split_once(':')) {
+        Some((_, subject)) => format!("/console/timers?subject={}", encode(subject)),
+        None => "/console/timers".to_owned(),
+    }
 }
 
 fn messages(form: &Parameters) -> String {
@@ -45,11 +77,11 @@ mod tests {
             (Action::ParkedDrop, "2 messages"),
             (Action::AuditRun, "-"),
         ] {
-            assert_eq!(subject_of(Some(action), &form), expected);
+            assert_eq!(subject_and_page(action, &form).0, expected);
         }
         let group = Parameters::parse(b"order=A-1&reason=not_json&until=9");
-        assert_eq!(subject_of(Some(Action::ParkedDrop), &group), "not_json");
+        assert_eq!(subject_and_page(Action::ParkedDrop, &group).0, "not_json");
         let odd = Parameters::parse(b"order=A%00%0A-1");
-        assert_eq!(subject_of(Some(Action::OrderClose), &odd), "A-1", "control characters are removed");
+        assert_eq!(subject_and_page(Action::OrderClose, &odd).0, "A-1", "control characters are removed");
     }
 }

@@ -1,19 +1,15 @@
 //! Pages of doctor and audit: the last report, and a button that runs the check.
 
-use std::sync::Arc;
-
 use askama::Template;
-use axum::extract::{Extension, State};
 use axum::response::Response;
 use finding::Diagnosis;
 use serde::Deserialize;
 use store::{CheckRow, Checks};
 use time::OffsetDateTime;
 
-use crate::console::Console;
+use crate::console::{Console, ConsoleState};
 use crate::format::{duration, plain};
 use crate::layout::{Layout, render};
-use crate::page_request::PageRequest;
 use crate::text::check_rule;
 
 #[derive(Template)]
@@ -57,20 +53,13 @@ struct Rule {
     examples: Vec<String>,
 }
 
-pub(crate) async fn doctor(
-    State(console): State<Arc<Console>>,
-    Extension(request): Extension<PageRequest>,
-) -> Response {
-    let title = request.texts().doctor;
-    let l = Layout::new(&console, request, title).await;
+pub(crate) async fn doctor(console: ConsoleState, l: Layout) -> Response {
     let (last, report) = last(&console, "doctor").await;
     let is_running = is_running(&l, "doctor.run");
     render(&DoctorPage { last, report, is_running, l })
 }
 
-pub(crate) async fn audit(State(console): State<Arc<Console>>, Extension(request): Extension<PageRequest>) -> Response {
-    let title = request.texts().audit;
-    let l = Layout::new(&console, request, title).await;
+pub(crate) async fn audit(console: ConsoleState, l: Layout) -> Response {
     let (last, report) = last(&console, "audit").await;
     let is_running = is_running(&l, "audit.run");
     let in_language = |mut report: AuditReport| {
@@ -87,7 +76,7 @@ async fn last<T: for<'a> Deserialize<'a>>(
     console: &Console,
     name: &str,
 ) -> (Result<Option<LastRun>, String>, Option<T>) {
-    match Checks::new(console.context.client.clone()).last(name).await {
+    match Checks::new(console.client()).last(name).await {
         Ok(None) => (Ok(None), None),
         Ok(Some(CheckRow { ran_at, ran_by, took, report })) => {
             let run = LastRun { at: ran_at, by: plain(&ran_by), took: duration(took) };
@@ -98,6 +87,7 @@ async fn last<T: for<'a> Deserialize<'a>>(
 }
 
 fn is_running(l: &Layout, action: &str) -> bool {
-    let books = l.snapshot.books.value();
-    books.is_some_and(|books| books.under_way.iter().any(|row| row.action.action == action && row.is_under_way()))
+    let database = l.snapshot.database.value();
+    database
+        .is_some_and(|database| database.under_way.iter().any(|row| row.action.action == action && row.is_under_way()))
 }

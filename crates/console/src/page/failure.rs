@@ -63,6 +63,6 @@ async fn page(
     // The address of an action cannot be opened with GET, so the links of the frame use the page with its button.
     let request = request.with_page(back.unwrap_or("/console"));
     let back = back.map(|back| request.link(back));
-    let l = Layout::new(console, request, title).await.still();
+    let l = Layout { title: title.to_owned(), ..Layout::new(console, request).await }.without_refresh();
     rendered(status, &FailurePage { l, why: plain(why), back })
 }

@@ -1,17 +1,13 @@
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use askama::Template;
-use axum::extract::{Extension, State};
 use axum::response::Response;
-use store::{CircuitState, CircuitTarget, ProcessRow};
+use store::{CircuitState, CircuitTarget};
 use time::OffsetDateTime;
 
-use crate::console::Console;
 use crate::format::{number, plain};
 use crate::layout::{Layout, render};
-use crate::page_request::PageRequest;
-use crate::snapshot::Books;
+use crate::snapshot::DatabaseState;
 use crate::text::fill;
 
 #[derive(Template)]
@@ -38,47 +34,42 @@ struct Row {
     stopped: Option<(String, OffsetDateTime)>,
 }
 
-pub(crate) async fn show(State(console): State<Arc<Console>>, Extension(request): Extension<PageRequest>) -> Response {
-    let title = request.texts().gateways;
-    let l = Layout::new(&console, request, title).await;
-    let (gateways, endpoints) = match l.snapshot.books.value() {
-        Some(books) => (gateways(books), endpoints(books, &l)),
-        None => (Vec::new(), Vec::new()),
-    };
+pub(crate) async fn show(l: Layout) -> Response {
+    let (gateways, endpoints) =
+        l.snapshot.database.value().map(|database| (gateways(database), endpoints(database, &l))).unwrap_or_default();
     render(&GatewaysPage { gateways, endpoints, l })
 }
 
 /// States of all processes by name and kind of call.
 type Circuits<'a> = BTreeMap<(&'a str, &'a str), Vec<&'a CircuitState>>;
 
-fn circuits(processes: &[ProcessRow], target: CircuitTarget) -> Circuits<'_> {
+fn circuits(database: &DatabaseState, target: CircuitTarget) -> Circuits<'_> {
     let mut circuits = Circuits::new();
-    let alive = processes.iter().filter(|process| !process.is_silent());
-    for circuit in alive.flat_map(|process| &process.heartbeat.circuits).filter(|circuit| circuit.target == target) {
+    for circuit in database.circuits().filter(|circuit| circuit.target == target) {
         circuits.entry((&circuit.name, &circuit.call)).or_default().push(circuit);
     }
     circuits
 }
 
-fn gateways(books: &Books) -> Vec<Row> {
-    let mut circuits = circuits(&books.processes, CircuitTarget::Gateway);
-    for gateway in &books.gateways {
+fn gateways(database: &DatabaseState) -> Vec<Row> {
+    let mut circuits = circuits(database, CircuitTarget::Gateway);
+    for gateway in &database.gateways {
         // Registered gateways are shown even if no running process has settings for them.
         if !circuits.keys().any(|(name, _)| *name == gateway.name) {
             circuits.insert((&gateway.name, ""), Vec::new());
         }
     }
-    let is_default = |name: &str| books.gateways.iter().any(|gateway| gateway.name == name && gateway.is_default);
+    let is_default = |name: &str| database.gateways.iter().any(|gateway| gateway.name == name && gateway.is_default);
     circuits.into_iter().map(|((name, call), states)| row(name, call, &states, is_default(name))).collect()
 }
 
-fn endpoints(books: &Books, l: &Layout) -> Vec<Row> {
-    let mut circuits = circuits(&books.processes, CircuitTarget::Endpoint);
-    for stopped in &books.stopped {
+fn endpoints(database: &DatabaseState, l: &Layout) -> Vec<Row> {
+    let mut circuits = circuits(database, CircuitTarget::Endpoint);
+    for stopped in &database.stopped {
         circuits.entry((&stopped.name, "")).or_default();
     }
     let with_stop_reason = |((name, call), states): ((&str, &str), Vec<&CircuitState>)| {
-        let stopped = books.stopped.iter().find(|stopped| stopped.name == name);
+        let stopped = database.stopped.iter().find(|stopped| stopped.name == name);
         let stopped = stopped.map(|stopped| {
             let text = fill(l.t.endpoint_stopped, &[&stopped.stopped_by, &stopped.reason]);
             (plain(&text), stopped.stopped_at)

@@ -1,24 +1,21 @@
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::Duration;
 
 use askama::Template;
-use axum::extract::{Extension, State};
 use axum::response::Response;
 use broker::QueueState;
 
-use crate::console::Console;
+use crate::console::ConsoleState;
 use crate::format::{duration, number};
 use crate::layout::{Layout, render};
 use crate::page::problems::{DUE_QUEUES, attended_endpoints, is_consumed};
-use crate::page_request::PageRequest;
 
 #[derive(Template)]
 #[template(path = "lanes.html")]
 struct LanesPage {
     l: Layout,
     source: &'static str,
-    knows_queues: bool,
+    has_broker: bool,
     groups: Vec<Group>,
 }
 
@@ -42,13 +39,11 @@ struct Row {
     has_problem: bool,
 }
 
-pub(crate) async fn show(State(console): State<Arc<Console>>, Extension(request): Extension<PageRequest>) -> Response {
-    let title = request.texts().lanes;
-    let l = Layout::new(&console, request, title).await;
+pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
     let by_management = console.snapshots.by_management();
     let names = [l.t.due_queues, l.t.lanes_ours, l.t.lanes_foreign, l.t.endpoint_queues, l.t.other_queues];
     let mut groups: Vec<Group> = names.map(|name| Group { name, rows: Vec::new(), empty: Vec::new() }).into();
-    let attended = l.snapshot.books.value().map(attended_endpoints).unwrap_or_default();
+    let attended = l.snapshot.database.value().map(attended_endpoints).unwrap_or_default();
     let mut queues: Vec<&QueueState> = l.snapshot.queues.value().into_iter().flatten().collect();
     queues.sort_by_key(|queue| (queue.ttl_ms().or_else(|| ttl_by_name(&queue.name)), queue.name.clone()));
     for queue in queues {
@@ -68,7 +63,7 @@ pub(crate) async fn show(State(console): State<Arc<Console>>, Extension(request)
     }
     groups.retain(|group| !group.rows.is_empty() || !group.empty.is_empty());
     let source = if by_management { l.t.by_management } else { l.t.by_amqp };
-    render(&LanesPage { source, knows_queues: console.snapshots.knows_queues(), groups, l })
+    render(&LanesPage { source, has_broker: console.snapshots.has_broker(), groups, l })
 }
 
 fn row(queue: &QueueState, attended: &BTreeSet<String>, by_management: bool) -> Row {

@@ -18,3 +18,8 @@ pub(crate) mod watch;
 
 /// Maximum number of rows on a page.
 pub(crate) const ROWS: i64 = 50;
+
+/// Returns the last row of a full page, after which the next page begins.
+fn last_of_full_page<T, E>(rows: &Result<Vec<T>, E>) -> Option<&T> {
+    rows.as_ref().ok().filter(|rows| rows.len() as i64 == ROWS)?.last()
+}

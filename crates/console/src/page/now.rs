@@ -1,22 +1,19 @@
 //! The first page: whether anything is wrong, how orders flow, and how late they close.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use askama::Template;
-use axum::extract::{Extension, State};
 use axum::response::Response;
 use serde_json::json;
 use store::Lateness;
 use time::OffsetDateTime;
 
-use crate::console::Console;
+use crate::console::ConsoleState;
 use crate::format::{count, duration, number};
 use crate::layout::{Layout, render};
 use crate::page::flow::{FlowFacts, FlowPicture};
 use crate::page::problems::{Problem, problems};
-use crate::page_request::PageRequest;
-use crate::snapshot::{Books, MINUTES};
+use crate::snapshot::{DatabaseState, MINUTES};
 
 #[derive(Template)]
 #[template(path = "now.html")]
@@ -24,8 +21,8 @@ struct NowPage {
     l: Layout,
     problems: Vec<Problem>,
     flow: FlowPicture,
-    /// True if the database has answered at least once.
-    has_books: bool,
+    /// True if the database has responded at least once.
+    has_data: bool,
     latencies: Vec<Latency>,
     /// Points of the chart, as JSON.
     points: String,
@@ -48,39 +45,34 @@ struct PendingCount {
     oldest: Option<OffsetDateTime>,
 }
 
-pub(crate) async fn show(State(console): State<Arc<Console>>, Extension(request): Extension<PageRequest>) -> Response {
-    let title = request.texts().now;
-    let l = Layout::new(&console, request, title).await;
-    render(&page(l, console.snapshots.knows_queues(), console.has_remote_orders()))
-}
-
-fn page(l: Layout, has_broker: bool, has_remote_orders: bool) -> NowPage {
+pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
+    let (has_broker, has_remote_orders) = (console.snapshots.has_broker(), console.has_remote_orders());
     let problems = problems(&l);
-    let books = l.snapshot.books.value();
-    let latencies = books.map_or_else(Vec::new, |books| latencies(books, &l));
+    let database = l.snapshot.database.value();
+    let latencies = database.map_or_else(Vec::new, |database| latencies(database, &l));
     let closed_per_second = latencies.first().map(|latest| latest.per_second);
     let flow = FlowPicture::new(&l, &problems, &FlowFacts { has_broker, has_remote_orders, closed_per_second });
-    NowPage {
-        has_books: books.is_some(),
-        points: books.map_or_else(String::new, |books| points(books, l.now)),
-        pending: books.map_or_else(Vec::new, |books| pending(books, &l)),
+    render(&NowPage {
+        has_data: database.is_some(),
+        points: database.map_or_else(String::new, |database| points(database, l.now)),
+        pending: database.map_or_else(Vec::new, |database| pending(database, &l)),
         problems,
         flow,
         latencies,
         l,
-    }
+    })
 }
 
-fn latencies(books: &Books, l: &Layout) -> Vec<Latency> {
+fn latencies(database: &DatabaseState, l: &Layout) -> Vec<Latency> {
     let periods = [(l.t.span_1, 1), (l.t.span_5, 5), (l.t.span_60, i64::from(MINUTES))];
-    periods.map(|(period, minutes)| latency(books, l.now, period, minutes)).into()
+    periods.map(|(period, minutes)| latency(database, l.now, period, minutes)).into()
 }
 
 /// Returns the latency in the last `minutes` full minutes and in the current one so far.
-fn latency(books: &Books, now: OffsetDateTime, period: &'static str, minutes: i64) -> Latency {
+fn latency(database: &DatabaseState, now: OffsetDateTime, period: &'static str, minutes: i64) -> Latency {
     let begin = begin_of_minute(now) - time::Duration::minutes(minutes);
     let mut late = Lateness::default();
-    for minute in books.minutes.iter().filter(|minute| minute.at >= begin) {
+    for minute in database.minutes.iter().filter(|minute| minute.at >= begin) {
         late.add(&minute.lateness);
     }
     let seconds = (now - begin).as_seconds_f64().max(1.0);
@@ -102,13 +94,13 @@ fn begin_of_minute(now: OffsetDateTime) -> OffsetDateTime {
 
 /// Returns four rows for the chart: the minutes in seconds since 1970, then p50, p99 and the maximum in milliseconds. A
 /// minute in which nothing was closed has `null` in the last three.
-fn points(books: &Books, now: OffsetDateTime) -> String {
+fn points(database: &DatabaseState, now: OffsetDateTime) -> String {
     let last = begin_of_minute(now);
     let minutes: Vec<OffsetDateTime> =
         (0..=i64::from(MINUTES)).rev().map(|ago| last - time::Duration::minutes(ago)).collect();
     let row = |value: fn(&Lateness) -> Option<Duration>| -> Vec<Option<f64>> {
         let point = |minute: &OffsetDateTime| {
-            let late = &books.minutes.iter().find(|other| other.at == *minute)?.lateness;
+            let late = &database.minutes.iter().find(|other| other.at == *minute)?.lateness;
             value(late).map(|latency| latency.as_secs_f64() * 1_000.0)
         };
         minutes.iter().map(point).collect()
@@ -118,14 +110,9 @@ fn points(books: &Books, now: OffsetDateTime) -> String {
     json!([seconds, row(|late| late.bound_of(0.5)), row(|late| late.bound_of(0.99)), row(max)]).to_string()
 }
 
-fn pending(books: &Books, l: &Layout) -> Vec<PendingCount> {
-    let (t, overview) = (l.t, &books.overview);
-    let held: i64 = books
-        .processes
-        .iter()
-        .filter(|process| !process.is_silent())
-        .map(|process| process.heartbeat.held_orders)
-        .sum();
+fn pending(database: &DatabaseState, l: &Layout) -> Vec<PendingCount> {
+    let (t, overview) = (l.t, &database.overview);
+    let held: i64 = database.running_processes().map(|process| process.heartbeat.held_orders).sum();
     let pending = |name, count, oldest| PendingCount { name, count, oldest };
     vec![
         pending(t.due_in_minutes, count(overview.due_in_minutes, t), None),

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use broker::QueueState;
 use finding::Finding;
-use store::{CircuitTarget, Overview, ProcessRow, process_findings};
+use store::{CircuitState, CircuitTarget, Overview, process_findings};
 use time::OffsetDateTime;
 
 use crate::format::{count, messages, number, plain};
 use crate::layout::Layout;
-use crate::snapshot::Books;
+use crate::snapshot::DatabaseState;
 use crate::text::{fill, flow};
 
 /// `Problem` is something that an operator should attend to.
@@ -68,13 +68,13 @@ const OUTBOX_AGE_MAX: Duration = Duration::from_secs(60);
 pub(crate) fn problems(l: &Layout) -> Vec<Problem> {
     let finder = ProblemFinder { l, marks: flow::texts(l.language()) };
     let mut found = Vec::new();
-    if let Some(books) = l.snapshot.books.value() {
-        found.extend(finder.of_orders(&books.overview));
-        found.extend(finder.of_money(&books.overview));
-        found.extend(finder.for_operators(books));
-        found.extend(finder.of_processes(&books.processes));
+    if let Some(database) = l.snapshot.database.value() {
+        found.extend(finder.of_orders(&database.overview));
+        found.extend(finder.of_money(&database.overview));
+        found.extend(finder.for_operators(database));
+        found.extend(finder.of_processes(database));
     }
-    let attended = l.snapshot.books.value().map(attended_endpoints).unwrap_or_default();
+    let attended = l.snapshot.database.value().map(attended_endpoints).unwrap_or_default();
     for queue in l.snapshot.queues.value().into_iter().flatten() {
         found.extend(finder.of_queue(queue, &attended));
     }
@@ -99,33 +99,33 @@ impl ProblemFinder<'_> {
         let overdue = overview.overdue;
         if overdue.count.number > 0 {
             let overdue_count = count(overdue.count, t);
-            let text = fill(t.c_overdue, &[&overdue_count]);
+            let text = fill(t.problem_overdue, &[&overdue_count]);
             let mark = fill(self.marks.mark_overdue, &[&overdue_count]);
             found.push(
                 self.problem(Severity::Critical, &text, overdue.oldest, "/console/orders").marked(Part::Closed, &mark),
             );
         }
         if !overview.is_swept {
-            let problem = self.problem(Severity::Critical, t.c_not_swept, None, "/console/processes");
+            let problem = self.problem(Severity::Critical, t.problem_not_swept, None, "/console/processes");
             found.push(problem.marked(Part::Memory, self.marks.mark_no_sweep));
         }
         for waiting in [overview.timeouts, overview.events] {
             if waiting.oldest.is_some_and(|oldest| self.l.now - oldest > OUTBOX_AGE_MAX) {
-                let text = fill(t.c_outbox, &[&count(waiting.count, t)]);
+                let text = fill(t.problem_outbox, &[&count(waiting.count, t)]);
                 let problem = self.problem(Severity::Critical, &text, waiting.oldest, "/console/processes");
                 found.push(problem.marked(Part::Outbox, self.marks.mark_outbox));
             }
         }
         let timers = overview.timers_overdue;
         if timers.count.number > 0 {
-            let text = fill(t.c_timers, &[&count(timers.count, t)]);
+            let text = fill(t.problem_timers, &[&count(timers.count, t)]);
             found.push(self.problem(Severity::Critical, &text, timers.oldest, "/console/timers"));
         }
         found
     }
 
     fn of_money(&self, overview: &Overview) -> Vec<Problem> {
-        [(overview.refunds, self.l.t.c_refunds), (overview.refunds_waiting, self.l.t.c_refunds_waiting)]
+        [(overview.refunds, self.l.t.problem_refunds), (overview.refunds_waiting, self.l.t.problem_refunds_waiting)]
             .into_iter()
             .filter(|(refunds, _)| refunds.count.number > 0)
             .map(|(refunds, text)| {
@@ -135,41 +135,40 @@ impl ProblemFinder<'_> {
             .collect()
     }
 
-    /// Returns what waits for an operator, or was left unfinished by one.
-    fn for_operators(&self, books: &Books) -> Vec<Problem> {
+    /// Returns the problems that wait for an operator, and actions that one has left unfinished.
+    fn for_operators(&self, database: &DatabaseState) -> Vec<Problem> {
         let t = self.l.t;
-        let parked = books.groups.iter().map(|group| {
-            let text = fill(t.c_parked, &[&messages(group.messages, t), &group.reason]);
+        let parked = database.groups.iter().map(|group| {
+            let text = fill(t.problem_parked, &[&messages(group.messages, t), &group.reason]);
             self.problem(Severity::Warning, &text, Some(group.first_at), "/console/parked")
                 .marked(Part::Parked, self.marks.mark_parked)
         });
-        let stopped = books.stopped.iter().map(|endpoint| {
-            let text = fill(t.c_stopped, &[&endpoint.name, &endpoint.stopped_by, &endpoint.reason]);
+        let stopped = database.stopped.iter().map(|endpoint| {
+            let text = fill(t.problem_stopped, &[&endpoint.name, &endpoint.stopped_by, &endpoint.reason]);
             self.problem(Severity::Warning, &text, Some(endpoint.stopped_at), "/console/gateways")
         });
-        let abandoned = books.under_way.iter().filter(|row| row.is_abandoned()).map(|row| {
+        let abandoned = database.under_way.iter().filter(|row| row.is_abandoned()).map(|row| {
             let action = format!("{} {}", row.action.action, row.action.subject);
-            let text = fill(t.c_abandoned, &[&row.action.operator, &action]);
+            let text = fill(t.problem_abandoned, &[&row.action.operator, &action]);
             self.problem(Severity::Warning, &text, Some(row.at), "/console/actions")
         });
         parked.chain(stopped).chain(abandoned).collect()
     }
 
-    fn of_processes(&self, processes: &[ProcessRow]) -> Vec<Problem> {
+    fn of_processes(&self, database: &DatabaseState) -> Vec<Problem> {
         let mut found = Vec::new();
-        for OpenCircuit { target, name, since, fault } in open_circuits(processes) {
-            let (text, severity) = match target {
-                CircuitTarget::Gateway => (self.l.t.c_gateway, Severity::Critical),
-                CircuitTarget::Endpoint => (self.l.t.c_endpoint, Severity::Warning),
-            };
-            let problem = self.problem(severity, &fill(text, &[&name, &fault]), Some(since), "/console/gateways");
+        for (CircuitState { target, name, fault, .. }, since) in open_circuits(database) {
+            let fault = fault.as_deref().unwrap_or_default();
+            let problem =
+                |severity, text| self.problem(severity, &fill(text, &[name, &fault]), Some(since), "/console/gateways");
             found.push(match target {
-                CircuitTarget::Gateway => problem.marked(Part::Paid, &fill(self.marks.mark_gateway, &[&name])),
-                CircuitTarget::Endpoint => problem,
+                CircuitTarget::Gateway => problem(Severity::Critical, self.l.t.problem_gateway)
+                    .marked(Part::Paid, &fill(self.marks.mark_gateway, &[name])),
+                CircuitTarget::Endpoint => problem(Severity::Warning, self.l.t.problem_endpoint),
             });
         }
         // The console has no list of endpoints, so a missing role `webhooks` is the doctor's to find.
-        for Finding { object, problem, advice } in process_findings(processes, false) {
+        for Finding { object, problem, advice } in process_findings(&database.processes, false) {
             let is_role = object.starts_with("role") || object == "processes" && !problem.contains("version");
             let severity = if is_role { Severity::Critical } else { Severity::Minor };
             let text = format!("{object}: {problem}");
@@ -183,11 +182,11 @@ impl ProblemFinder<'_> {
         let mut found = Vec::new();
         // Some messages are between two queues at any moment, so held ones count only if nothing else is in the lane.
         if queue.held() > 0 && queue.ttl_ms().is_some() && queue.messages_ready == 0 {
-            let text = fill(self.l.t.c_letters, &[&queue.name, &number(queue.held())]);
+            let text = fill(self.l.t.problem_stuck, &[&queue.name, &number(queue.held())]);
             found.push(problem(&text).marked(Part::Lanes, self.marks.mark_stuck));
         }
         if queue.consumers == 0 && queue.messages > Some(0) && is_consumed(&queue.name, attended) {
-            let problem = problem(&fill(self.l.t.c_no_consumer, &[&queue.name]));
+            let problem = problem(&fill(self.l.t.problem_no_consumer, &[&queue.name]));
             found.push(match queue.name.as_str() {
                 "overdue.v1.parked" => problem.marked(Part::Parked, self.marks.mark_no_consumer),
                 name if name.starts_with(DUE_QUEUES) => problem.marked(Part::Lanes, self.marks.mark_no_due_consumer),
@@ -215,38 +214,21 @@ pub(crate) fn is_consumed(queue: &str, attended: &BTreeSet<String>) -> bool {
         || queue.strip_prefix("overdue.v1.webhook.").is_some_and(|endpoint| !attended.contains(endpoint))
 }
 
-/// Returns the endpoints that are stopped, or that a living process delivers to.
-pub(crate) fn attended_endpoints(books: &Books) -> BTreeSet<String> {
-    let stopped = books.stopped.iter().map(|stopped| stopped.name.clone());
-    let served =
-        books.processes.iter().filter(|process| !process.is_silent()).flat_map(|process| &process.heartbeat.circuits);
-    let served = served.filter(|circuit| circuit.target == CircuitTarget::Endpoint).map(|circuit| circuit.name.clone());
-    stopped.chain(served).collect()
+/// Returns the endpoints that are stopped, or that a running process delivers to.
+pub(crate) fn attended_endpoints(database: &DatabaseState) -> BTreeSet<String> {
+    let stopped = database.stopped.iter().map(|stopped| stopped.name.clone());
+    let served = database.circuits().filter(|circuit| circuit.target == CircuitTarget::Endpoint);
+    stopped.chain(served.map(|circuit| circuit.name.clone())).collect()
 }
 
-/// `OpenCircuit` is a gateway or an endpoint that at least one living process does not call for now.
-struct OpenCircuit {
-    target: CircuitTarget,
-    name: String,
-    /// Time at which the first process opened its circuit.
-    since: OffsetDateTime,
-    fault: String,
-}
-
-fn open_circuits(processes: &[ProcessRow]) -> Vec<OpenCircuit> {
-    let mut open: Vec<OpenCircuit> = Vec::new();
-    for circuit in
-        processes.iter().filter(|process| !process.is_silent()).flat_map(|process| &process.heartbeat.circuits)
-    {
+/// Returns one open circuit breaker per gateway or endpoint, with the time at which the first process opened its own.
+fn open_circuits(database: &DatabaseState) -> Vec<(&CircuitState, OffsetDateTime)> {
+    let mut open: Vec<(&CircuitState, OffsetDateTime)> = Vec::new();
+    for circuit in database.circuits() {
         let Some(since) = circuit.open_since else { continue };
-        match open.iter_mut().find(|other| other.target == circuit.target && other.name == circuit.name) {
-            Some(other) => other.since = other.since.min(since),
-            None => open.push(OpenCircuit {
-                target: circuit.target,
-                name: circuit.name.clone(),
-                since,
-                fault: circuit.fault.clone().unwrap_or_default(),
-            }),
+        match open.iter_mut().find(|(other, _)| other.target == circuit.target && other.name == circuit.name) {
+            Some((_, first)) => *first = since.min(*first),
+            None => open.push((circuit, since)),
         }
     }
     open

@@ -1,18 +1,15 @@
 //! Page of the watch: the report of `overdue watch`.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use askama::Template;
-use axum::extract::{Extension, State};
 use axum::response::Response;
 use store::{Delays, OrderGroup, WatchedOrder};
 use watch::{PendingOrders, Report, StockSample};
 
-use crate::console::Console;
+use crate::console::ConsoleState;
 use crate::format::{duration_in, number, plain};
 use crate::layout::{Layout, render};
-use crate::page_request::PageRequest;
 use crate::report_cache::LastReport;
 use crate::text::fill;
 
@@ -23,9 +20,8 @@ struct WatchPage {
     report: LastReport,
 }
 
-pub(crate) async fn show(State(console): State<Arc<Console>>, Extension(request): Extension<PageRequest>) -> Response {
-    let title = request.texts().watch;
-    let l = Layout::new(&console, request, title).await.still();
+pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
+    let l = l.without_refresh();
     let report = console.watch_report.get(console.context.checks.watch()).await;
     render(&WatchPage { l, report })
 }
@@ -38,14 +34,14 @@ impl WatchPage {
 
     fn pending(&self, PendingOrders { seen, in_shop, with_timeout, .. }: &PendingOrders) -> String {
         let in_shop = in_shop.map_or_else(|| "?".to_owned(), number);
-        fill(self.l.t.w_pending, &[&number(*seen), &in_shop, &number(*with_timeout)])
+        fill(self.l.t.watch_pending, &[&number(*seen), &in_shop, &number(*with_timeout)])
     }
 
     /// Returns what a switch would do with the overdue orders, or has done. `None` means that they cannot be listed.
     fn switch(&self, Report { period, pending, .. }: &Report) -> Option<String> {
         Some(match (period.closed_at_once.zip(period.held), pending) {
-            (Some((at_once, held)), _) => fill(self.l.t.w_switched, &[&number(at_once), &number(held)]),
-            (None, Some(now)) => fill(self.l.t.w_switch_now, &[&number(now.close_at_once), &number(now.held)]),
+            (Some((at_once, held)), _) => fill(self.l.t.watch_switched, &[&number(at_once), &number(held)]),
+            (None, Some(now)) => fill(self.l.t.watch_switch_now, &[&number(now.close_at_once), &number(now.held)]),
             (None, None) => return None,
         })
     }
@@ -53,16 +49,16 @@ impl WatchPage {
     /// Fills the median, the 99th percentile and the maximum into a text.
     fn delays(&self, delays: &Delays) -> String {
         let text = |seconds| duration_in(Duration::try_from_secs_f64(seconds).unwrap_or_default(), self.l.language());
-        fill(self.l.t.w_delays, &[&text(delays.p50_s), &text(delays.p99_s), &text(delays.max_s)])
+        fill(self.l.t.watch_delays, &[&text(delays.p50_s), &text(delays.p99_s), &text(delays.max_s)])
     }
 
     fn differences<'a>(&self, report: &'a Report) -> [(&'static str, &'a OrderGroup); 4] {
         let (t, comparison) = (self.l.t, &report.comparison);
         [
-            (t.w_never_closed, &comparison.never_closed),
-            (t.w_closed_although_paid, &comparison.closed_although_paid),
-            (t.w_paid_afterwards, &comparison.paid_afterwards),
-            (t.w_missed_payments, &comparison.missed_payments),
+            (t.watch_never_closed, &comparison.never_closed),
+            (t.watch_closed_although_paid, &comparison.closed_although_paid),
+            (t.watch_paid_afterwards, &comparison.paid_afterwards),
+            (t.watch_missed_payments, &comparison.missed_payments),
         ]
     }
 
@@ -70,17 +66,18 @@ impl WatchPage {
     fn hindered<'a>(&self, report: &'a Report) -> Vec<(&'static str, &'a OrderGroup)> {
         let (t, comparison) = (self.l.t, &report.comparison);
         let groups = [
-            (t.w_without_timeout, &comparison.without_timeout),
-            (t.w_would_park, &comparison.would_park),
-            (t.w_unanswered, &comparison.unanswered),
-            (t.w_undecided, &comparison.undecided),
+            (t.watch_without_timeout, &comparison.without_timeout),
+            (t.watch_would_park, &comparison.would_park),
+            (t.watch_unanswered, &comparison.unanswered),
+            (t.watch_undecided, &comparison.undecided),
         ];
         groups.into_iter().filter(|(_, group)| group.count > 0).collect()
     }
 
     /// Returns the payment of an order and its problem, without the time of the payment.
     fn details(&self, order: &WatchedOrder) -> String {
-        let late = order.paid_late_by().map(|late| fill(self.l.t.w_late_by, &[&duration_in(late, self.l.language())]));
+        let late =
+            order.paid_late_by().map(|late| fill(self.l.t.watch_late_by, &[&duration_in(late, self.l.language())]));
         let amount = order.amount().map(|amount| amount.in_main_unit(number));
         let texts = [&order.gateway, &order.trade_no, &order.transaction_id, &order.problem].map(Clone::clone);
         plain(&[late, amount].into_iter().chain(texts).flatten().collect::<Vec<_>>().join(" · "))
@@ -89,10 +86,10 @@ impl WatchPage {
     /// Returns the reason why a sample has no changes, if it has none.
     fn without_changes(&self, sample: &StockSample) -> Option<&'static str> {
         match sample {
-            StockSample::Changes(changes) => changes.is_empty().then_some(self.l.t.w_no_items),
-            StockSample::NoOrders => Some(self.l.t.w_no_sample),
-            StockSample::InService => Some(self.l.t.w_stock_in_service),
-            StockSample::Failed => Some(self.l.t.w_sample_failed),
+            StockSample::Changes(changes) => changes.is_empty().then_some(self.l.t.watch_no_items),
+            StockSample::NoOrders => Some(self.l.t.watch_no_sample),
+            StockSample::InService => Some(self.l.t.watch_stock_in_service),
+            StockSample::Failed => Some(self.l.t.watch_sample_failed),
         }
     }
 }

@@ -46,7 +46,7 @@ pub(crate) struct FlowFacts {
     pub(crate) has_broker: bool,
     /// True if the orders are in the shop's service, so that their number is unknown here.
     pub(crate) has_remote_orders: bool,
-    /// Orders closed per second since the last full minute began; `None` means that the database has not answered yet.
+    /// Orders closed per second since the last full minute began; `None` means that the database has not responded yet.
     pub(crate) closed_per_second: Option<f64>,
 }
 
@@ -66,8 +66,10 @@ struct CardBuilder<'a> {
 impl CardBuilder<'_> {
     fn outbox(&self) -> Card {
         let card = self.card(Part::Outbox, self.texts.outbox, "/console/processes");
-        let Some(books) = self.l.snapshot.books.value() else { return card.without_figure(self.l.t.away_database) };
-        let (timeouts, events) = (books.overview.timeouts, books.overview.events);
+        let Some(database) = self.l.snapshot.database.value() else {
+            return card.without_figure(self.l.t.outage_database);
+        };
+        let (timeouts, events) = (database.overview.timeouts, database.overview.events);
         let rows = sum([timeouts.count, events.count]);
         let mut card = if self.facts.has_remote_orders {
             card.without_figure(self.texts.in_shop).noted(fill(self.texts.in_shop_rows, &[&count(rows, self.l.t)]))
@@ -81,7 +83,7 @@ impl CardBuilder<'_> {
             let age = Duration::try_from(self.l.now - oldest).unwrap_or_default();
             card = card.noted(fill(self.texts.oldest, &[&duration_in(age, self.l.language())]));
         }
-        self.dated(card, self.l.snapshot.books.outage.is_some())
+        self.dated(card, self.l.snapshot.database.outage.is_some())
     }
 
     fn lanes(&self) -> Card {
@@ -90,7 +92,7 @@ impl CardBuilder<'_> {
         if !self.facts.has_broker {
             return card.without_figure(texts.no_broker);
         }
-        let Some(states) = queues.value() else { return card.without_figure(self.l.t.away_broker) };
+        let Some(states) = queues.value() else { return card.without_figure(self.l.t.outage_broker) };
         let lanes: Vec<(u64, Option<u64>)> =
             states.iter().filter_map(|queue| Some((ttl_by_name(&queue.name)?, queue.messages))).collect();
         if lanes.is_empty() {
@@ -120,13 +122,11 @@ impl CardBuilder<'_> {
 
     fn memory(&self) -> Card {
         let card = self.card(Part::Memory, self.texts.memory, "/console/processes");
-        let Some(books) = self.l.snapshot.books.value() else { return card.without_figure(self.l.t.away_database) };
-        let workers: Vec<i64> = books
-            .processes
-            .iter()
-            .filter(|process| process.serves("worker"))
-            .map(|process| process.heartbeat.held_orders)
-            .collect();
+        let Some(database) = self.l.snapshot.database.value() else {
+            return card.without_figure(self.l.t.outage_database);
+        };
+        let workers = database.processes.iter().filter(|process| process.serves("worker"));
+        let workers: Vec<i64> = workers.map(|process| process.heartbeat.held_orders).collect();
         let mut card = if workers.is_empty() {
             card.without_figure(self.texts.no_worker)
         } else {
@@ -138,41 +138,45 @@ impl CardBuilder<'_> {
                 queues.iter().filter(|queue| queue.name.starts_with(DUE_QUEUES)).map(|queue| queue.messages_ready);
             card = card.noted(fill(self.texts.due, &[&self.short(due.sum())]));
         }
-        self.dated(card, self.l.snapshot.books.outage.is_some())
+        self.dated(card, self.l.snapshot.database.outage.is_some())
     }
 
     fn closed(&self) -> Card {
         let card = self.card(Part::Closed, self.l.t.closed, "/console/orders");
         let Some(per_second) = self.facts.closed_per_second else {
-            return card.without_figure(self.l.t.away_database);
+            return card.without_figure(self.l.t.outage_database);
         };
         let card =
             card.with_figure(self.rate(per_second)).noted(fill(self.texts.per_second, &[&self.texts.last_minutes]));
-        self.dated(card, self.l.snapshot.books.outage.is_some())
+        self.dated(card, self.l.snapshot.database.outage.is_some())
     }
 
     fn paid(&self) -> Card {
         let card = self.card(Part::Paid, self.texts.paid, "/console/gateways");
-        let Some(books) = self.l.snapshot.books.value() else { return card.without_figure(self.l.t.away_database) };
+        let Some(database) = self.l.snapshot.database.value() else {
+            return card.without_figure(self.l.t.outage_database);
+        };
         // Payments that the shop records itself are in no heartbeat.
-        if books.gateways.is_empty() {
+        if database.gateways.is_empty() {
             return card.without_figure(self.texts.no_gateway);
         }
-        let Some(paid) = &books.paid_rate else { return card.without_figure(self.texts.no_rate) };
+        let Some(paid) = &database.paid_rate else { return card.without_figure(self.texts.no_rate) };
         let period = match paid.period.as_secs() {
             55..=70 => self.texts.last_minute.to_owned(),
             seconds => fill(self.texts.last_seconds, &[&seconds]),
         };
         let card = card.with_figure(self.rate(paid.per_second)).noted(fill(self.texts.per_second, &[&period]));
-        self.dated(card, self.l.snapshot.books.outage.is_some())
+        self.dated(card, self.l.snapshot.database.outage.is_some())
     }
 
     fn parked(&self) -> Card {
         let card = self.card(Part::Parked, self.texts.parked, "/console/parked");
-        let Some(books) = self.l.snapshot.books.value() else { return card.without_figure(self.l.t.away_database) };
-        let messages = sum(books.groups.iter().map(|group| group_size(group.messages)));
+        let Some(database) = self.l.snapshot.database.value() else {
+            return card.without_figure(self.l.t.outage_database);
+        };
+        let messages = sum(database.groups.iter().map(|group| group_size(group.messages)));
         let card = card.with_figure(self.counted(messages)).noted(self.texts.parked_unit.to_owned());
-        self.dated(card, self.l.snapshot.books.outage.is_some())
+        self.dated(card, self.l.snapshot.database.outage.is_some())
     }
 
     /// Returns a card that has no figure yet.
@@ -200,7 +204,7 @@ impl CardBuilder<'_> {
         marks
     }
 
-    /// Adds that the figure is old, if its server does not answer now.
+    /// Adds that the figure is old, if its server does not respond now.
     fn dated(&self, card: Card, has_outage: bool) -> Card {
         if has_outage { card.noted(self.texts.outdated.to_owned()) } else { card }
     }

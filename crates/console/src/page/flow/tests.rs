@@ -10,8 +10,8 @@ use super::{FlowFacts, FlowPicture, card};
 use crate::layout::Layout;
 use crate::page::problems::problems;
 use crate::paid_meter::PaidRate;
-use crate::samples::{answered, books, layout, now, queue, queues, unanswered, waiting};
-use crate::snapshot::Books;
+use crate::samples::{answered, database, layout, now, queue, queues, unanswered, waiting};
+use crate::snapshot::DatabaseState;
 use crate::text::Language;
 
 const FACTS: FlowFacts = FlowFacts { has_broker: true, has_remote_orders: false, closed_per_second: Some(12.0) };
@@ -21,10 +21,10 @@ fn drawn(l: &Layout, facts: &FlowFacts) -> Vec<PlacedCard> {
     drawing::wide(&card::cards(l, &problems(l), facts)).cards
 }
 
-fn drawn_with(change: impl FnOnce(&mut Books, &mut Vec<QueueState>)) -> Vec<PlacedCard> {
-    let (mut books, mut queues) = (books(), queues());
-    change(&mut books, &mut queues);
-    drawn(&layout(Language::English, answered(books), answered(queues)), &FACTS)
+fn drawn_with(change: impl FnOnce(&mut DatabaseState, &mut Vec<QueueState>)) -> Vec<PlacedCard> {
+    let (mut database, mut queues) = (database(), queues());
+    change(&mut database, &mut queues);
+    drawn(&layout(Language::English, answered(database), answered(queues)), &FACTS)
 }
 
 fn open_circuit(name: &str) -> CircuitState {
@@ -68,19 +68,23 @@ fn each_part_links_to_its_page_and_nothing_is_marked_while_all_is_well() {
 
 #[test]
 fn each_problem_marks_its_part_by_colour_sign_and_words() {
-    type Change = fn(&mut Books, &mut Vec<QueueState>);
+    type Change = fn(&mut DatabaseState, &mut Vec<QueueState>);
     let problems: [(usize, &str, &str, Change); 10] = [
-        (0, "bad", "backlog: over a minute old", |books, _| books.overview.timeouts = waiting(9, 61)),
-        (0, "bad", "no relay is running", |books, _| books.processes[0].heartbeat.roles = vec!["worker".to_owned()]),
-        (1, "bad", "due queue has no consumer", |_, queues| queues[6].consumers = 0),
-        (2, "bad", "no worker is running", |books, _| books.processes[0].heartbeat.roles = vec!["relay".to_owned()]),
-        (2, "bad", "no worker is running", |books, _| books.processes[0].silent_for = Duration::from_secs(60)),
-        (2, "bad", "no sweep is running", |books, _| books.overview.is_swept = false),
-        (3, "bad", "past the deadline: 17", |books, _| books.overview.overdue = waiting(17, 90)),
-        (4, "bad", "wechat: circuit breaker open", |books, _| {
-            books.processes[0].heartbeat.circuits = vec![open_circuit("wechat")]
+        (0, "bad", "backlog: over a minute old", |database, _| database.overview.timeouts = waiting(9, 61)),
+        (0, "bad", "no relay is running", |database, _| {
+            database.processes[0].heartbeat.roles = vec!["worker".to_owned()]
         }),
-        (5, "warn", "needs an operator", |books, _| books.groups = vec![parked(3), parked(4)]),
+        (1, "bad", "due queue has no consumer", |_, queues| queues[6].consumers = 0),
+        (2, "bad", "no worker is running", |database, _| {
+            database.processes[0].heartbeat.roles = vec!["relay".to_owned()]
+        }),
+        (2, "bad", "no worker is running", |database, _| database.processes[0].silent_for = Duration::from_secs(60)),
+        (2, "bad", "no sweep is running", |database, _| database.overview.is_swept = false),
+        (3, "bad", "past the deadline: 17", |database, _| database.overview.overdue = waiting(17, 90)),
+        (4, "bad", "wechat: circuit breaker open", |database, _| {
+            database.processes[0].heartbeat.circuits = vec![open_circuit("wechat")]
+        }),
+        (5, "warn", "needs an operator", |database, _| database.groups = vec![parked(3), parked(4)]),
         (5, "bad", "queue has no consumer", |_, queues| queues[7] = queue("overdue.v1.parked", Some(1), 0)),
     ];
     for (part, class, words, change) in problems {
@@ -98,27 +102,27 @@ fn an_unknown_figure_is_not_zero() {
     let cards = drawn(&l, &FlowFacts { closed_per_second: None, ..FACTS });
     assert_eq!(unknown(&cards), [true; 6]);
     assert!(cards[1].label.contains("No response from RabbitMQ"), "{}", cards[1].label);
-    let l = layout(Language::English, answered(books()), unanswered());
+    let l = layout(Language::English, answered(database()), unanswered());
     let cards = drawn(&l, &FlowFacts { has_broker: false, has_remote_orders: true, ..FACTS });
     assert_eq!(unknown(&cards), [true, true, false, false, false, false]);
     assert!(cards[0].label.contains("the shop's service") && cards[1].label.contains("not configured"));
-    let cards = drawn_with(|books, queues| {
+    let cards = drawn_with(|database, queues| {
         queues[2].messages = None;
-        books.gateways.clear();
+        database.gateways.clear();
     });
     assert_eq!(unknown(&cards), [false, true, false, false, true, false]);
     assert!(cards[4].label.contains("the shop records payments"), "{}", cards[4].label);
-    let cards = drawn_with(|books, queues| {
+    let cards = drawn_with(|database, queues| {
         queues.clear();
-        books.paid_rate = None;
-        books.processes.clear();
+        database.paid_rate = None;
+        database.processes.clear();
     });
     assert_eq!(unknown(&cards), [false, true, true, false, true, false]);
 }
 
 #[test]
 fn old_figures_are_marked_as_old() {
-    let mut old = answered(books());
+    let mut old = answered(database());
     old.outage = Some((now(), "timeout".to_owned()));
     let cards = drawn(&layout(Language::English, old, answered(queues())), &FACTS);
     let is_old: Vec<bool> = cards.iter().map(|card| card.label.contains("old figure")).collect();
@@ -128,17 +132,17 @@ fn old_figures_are_marked_as_old() {
 #[test]
 fn large_numbers_and_long_names_fit_into_their_cards() {
     for language in Language::ALL {
-        let (mut books, mut queues) = (books(), queues());
-        books.overview.timeouts.count = Count { number: 10_000, is_more: true };
-        books.overview.overdue = waiting(10_000, 900);
-        books.processes[0].heartbeat.held_orders = i64::MAX;
-        books.processes[0].heartbeat.circuits = vec![open_circuit(&"gateway".repeat(40))];
-        books.groups = vec![parked(i64::MAX)];
-        books.paid_rate = Some(PaidRate { per_second: 98_765_432.1, period: Duration::from_secs(12) });
+        let (mut database, mut queues) = (database(), queues());
+        database.overview.timeouts.count = Count { number: 10_000, is_more: true };
+        database.overview.overdue = waiting(10_000, 900);
+        database.processes[0].heartbeat.held_orders = i64::MAX;
+        database.processes[0].heartbeat.circuits = vec![open_circuit(&"gateway".repeat(40))];
+        database.groups = vec![parked(i64::MAX)];
+        database.paid_rate = Some(PaidRate { per_second: 98_765_432.1, period: Duration::from_secs(12) });
         for (position, queue) in queues.iter_mut().enumerate() {
             queue.messages = Some(9_999_999 << (position * 3));
         }
-        let l = layout(language, answered(books), answered(queues));
+        let l = layout(language, answered(database), answered(queues));
         let cards = card::cards(&l, &problems(&l), &FlowFacts { closed_per_second: Some(1e9), ..FACTS });
         for placed in drawing::wide(&cards).cards.into_iter().chain(drawing::narrow(&cards).cards) {
             for text in &placed.texts {
@@ -158,16 +162,16 @@ fn large_numbers_and_long_names_fit_into_their_cards() {
 
 #[test]
 fn foreign_texts_stay_texts() {
-    let mut books = books();
-    books.processes[0].heartbeat.circuits = vec![open_circuit("<b>&\u{202e}")];
-    let l = layout(Language::English, answered(books), answered(queues()));
+    let mut database = database();
+    database.processes[0].heartbeat.circuits = vec![open_circuit("<b>&\u{202e}")];
+    let l = layout(Language::English, answered(database), answered(queues()));
     let svg = FlowPicture::new(&l, &problems(&l), &FACTS).render().unwrap();
     assert!(svg.contains("&#60;b&#62;&#38;") && !svg.contains("<b>") && !svg.contains('\u{202e}'), "{svg}");
 }
 
 #[test]
 fn the_chinese_picture_is_chinese() {
-    let cards = drawn(&layout(Language::Chinese, answered(books()), answered(queues())), &FACTS);
+    let cards = drawn(&layout(Language::Chinese, answered(database()), answered(queues())), &FACTS);
     for text in cards.iter().flat_map(|card| &card.texts) {
         assert!(!text.text.chars().any(|c| c.is_ascii_alphabetic()), "{}", text.text);
     }

@@ -29,7 +29,7 @@ pub(super) fn history(records: &OrderRecords, l: &Layout) -> Vec<HistoryEntry> {
     }
     let payments = records.order.iter().flat_map(|order| &order.payments);
     for payment in payments.filter(|payment| payment.prepay != "none") {
-        let title = t.s_payment_begun;
+        let title = t.history_payment_begun;
         entries.push(HistoryEntry::new(payment.begun_at, title, &payment.trade_no, &payment.gateway, "plain"));
     }
     for row in &records.steps {
@@ -54,17 +54,17 @@ fn action_entry(row: &ActionRow, l: &Layout) -> HistoryEntry {
     let after = row.after.as_deref().map(|after| format!(": {after}")).unwrap_or_default();
     let note = row.action.note.as_deref().map(|note| format!(" ({note})")).unwrap_or_default();
     let detail = format!("{} {state}{after}{note}", row.action.action);
-    HistoryEntry::new(row.at, l.t.s_operator, &detail, &row.action.operator, tone)
+    HistoryEntry::new(row.at, l.t.history_operator, &detail, &row.action.operator, tone)
 }
 
 /// Returns when a message was parked and, if an operator has handled it, when and how.
 fn parked_entries(row: &ParkedEntry, l: &Layout) -> Vec<HistoryEntry> {
     let href = Some(l.link(&format!("/console/parked/{}", row.id)));
     let detail = row.detail.as_deref().map(|detail| format!(": {detail}")).unwrap_or_default();
-    let parked = HistoryEntry::new(row.first_at, l.t.s_parked, &format!("{}{detail}", row.reason), "", "bad");
+    let parked = HistoryEntry::new(row.first_at, l.t.history_parked, &format!("{}{detail}", row.reason), "", "bad");
     let mut entries = vec![HistoryEntry { href: href.clone(), ..parked }];
     if let Some(at) = row.changed_at.filter(|_| row.state != "held") {
-        let title = if row.state == "dropped" { l.t.s_dropped } else { l.t.s_requeued };
+        let title = if row.state == "dropped" { l.t.history_dropped } else { l.t.history_requeued };
         let (note, operator) = (row.note.as_deref().unwrap_or_default(), row.changed_by.as_deref().unwrap_or_default());
         entries.push(HistoryEntry { href, ..HistoryEntry::new(at, title, note, operator, "plain") });
     }
@@ -74,18 +74,18 @@ fn parked_entries(row: &ParkedEntry, l: &Layout) -> Vec<HistoryEntry> {
 /// Returns title and tone for an entry of the order's timeline.
 fn timeline_title<'a>(what: &'a str, t: &Texts) -> (&'a str, &'static str) {
     match what {
-        "created" => (t.s_created, "plain"),
-        "deadline moved" => (t.s_deadline_moved, "plain"),
-        "paid" => (t.s_paid, "good"),
-        "cancelled" => (t.s_cancelled, "plain"),
-        "closed" => (t.s_closed, "plain"),
-        "pending" => (t.s_pending, "plain"),
-        "refund recorded" => (t.s_refund_recorded, "warn"),
-        "refund succeeded" => (t.s_refund_succeeded, "good"),
-        "trade not found" => (t.s_trade_not_found, "warn"),
-        "timer armed" => (t.s_timer_armed, "plain"),
-        "timer fired" => (t.s_timer_fired, "plain"),
-        "timer cancelled" => (t.s_timer_cancelled, "plain"),
+        "created" => (t.history_created, "plain"),
+        "deadline moved" => (t.history_deadline_moved, "plain"),
+        "paid" => (t.history_paid, "good"),
+        "cancelled" => (t.history_cancelled, "plain"),
+        "closed" => (t.history_closed, "plain"),
+        "pending" => (t.history_pending, "plain"),
+        "refund recorded" => (t.history_refund_recorded, "warn"),
+        "refund succeeded" => (t.history_refund_succeeded, "good"),
+        "trade not found" => (t.history_trade_not_found, "warn"),
+        "timer armed" => (t.history_timer_armed, "plain"),
+        "timer fired" => (t.history_timer_fired, "plain"),
+        "timer cancelled" => (t.history_timer_cancelled, "plain"),
         other => (other, "plain"),
     }
 }
@@ -93,15 +93,15 @@ fn timeline_title<'a>(what: &'a str, t: &Texts) -> (&'a str, &'static str) {
 /// Returns title and tone for a step of the trail.
 fn trail_title<'a>(step: &'a str, t: &Texts) -> (&'a str, &'static str) {
     match step {
-        "relayed" => (t.s_relayed, "plain"),
-        "announced" => (t.s_announced, "plain"),
-        "came" => (t.s_came, "plain"),
-        "sent_on" => (t.s_sent_on, "plain"),
-        "asked" => (t.s_asked, "plain"),
-        "notified" => (t.s_notified, "plain"),
-        "refund" => (t.s_refund, "plain"),
-        "delivered" => (t.s_delivered, "plain"),
-        "undelivered" => (t.s_undelivered, "warn"),
+        "relayed" => (t.history_relayed, "plain"),
+        "announced" => (t.history_announced, "plain"),
+        "came" => (t.history_received, "plain"),
+        "sent_on" => (t.history_forwarded, "plain"),
+        "asked" => (t.history_queried, "plain"),
+        "notified" => (t.history_notified, "plain"),
+        "refund" => (t.history_refund, "plain"),
+        "delivered" => (t.history_delivered, "plain"),
+        "undelivered" => (t.history_undelivered, "warn"),
         other => (other, "plain"),
     }
 }

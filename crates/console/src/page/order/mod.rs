@@ -5,23 +5,19 @@ mod history;
 mod next_steps;
 mod records;
 
-use std::sync::Arc;
-
 use askama::Template;
-use axum::extract::{Extension, Path, State};
+use axum::extract::Path;
 use axum::response::Response;
 use http::StatusCode;
-use shop::OrderView;
-use time::OffsetDateTime;
+use shop::{Item, OrderView, PaymentView};
 
 use self::history::{HistoryEntry, history};
 use self::next_steps::{NextStep, RunningRoles, next_steps};
 use self::records::OrderRecords;
-use crate::console::Console;
-use crate::format::{money, number, plain};
+use crate::console::{Console, ConsoleState};
+use crate::format::{number, plain};
 use crate::layout::{Layout, rendered};
-use crate::page_request::PageRequest;
-use crate::text::{Texts, fill};
+use crate::text::fill;
 
 #[derive(Template)]
 #[template(path = "order.html")]
@@ -30,11 +26,11 @@ struct OrderPage {
     id: String,
     /// Text for an order that is not in the database.
     unknown: &'static str,
-    details: Result<OrderDetails, String>,
+    details: anyhow::Result<OrderDetails>,
 }
 
 struct OrderDetails {
-    facts: Option<Facts>,
+    order: Option<OrderView>,
     history: Vec<HistoryEntry>,
     next: Vec<NextStep>,
     /// Reasons why a button is disabled, apart from the user's role.
@@ -42,40 +38,23 @@ struct OrderDetails {
     why_not_extend: Option<String>,
 }
 
-/// Current state of the order.
-struct Facts {
-    status: String,
-    tone: &'static str,
-    amount: String,
-    deadline: OffsetDateTime,
-    created_at: OffsetDateTime,
-    transaction: String,
-    items: String,
-    payments: Vec<String>,
-}
-
-pub(crate) async fn show(
-    State(console): State<Arc<Console>>,
-    Extension(request): Extension<PageRequest>,
-    Path(id): Path<String>,
-) -> Response {
-    page(&console, request, &id).await
+pub(crate) async fn show(console: ConsoleState, l: Layout, Path(id): Path<String>) -> Response {
+    page(&console, l, &id).await
 }
 
 /// Returns the page of the order with this ID. The list of orders calls it for IDs that cannot be part of a path.
-pub(crate) async fn page(console: &Console, request: PageRequest, id: &str) -> Response {
-    let title = format!("{} {}", request.texts().order, plain(id));
-    let l = Layout::new(console, request, &title).await;
-    let details = records::load(console, id).await.map(|records| details(&records, console, &l));
-    let is_unknown = details.as_ref().is_ok_and(|details| details.facts.is_none() && details.history.is_empty());
+pub(crate) async fn page(console: &Console, l: Layout, id: &str) -> Response {
+    let l = Layout { title: format!("{} {}", l.t.order, plain(id)), ..l };
+    let details = records::load(console, id).await.map(|records| details(records, console, &l));
+    let is_unknown = details.as_ref().is_ok_and(|details| details.order.is_none() && details.history.is_empty());
     let status = if is_unknown { StatusCode::NOT_FOUND } else { StatusCode::OK };
     let unknown = if console.has_remote_orders() { l.t.remote_order } else { l.t.unknown_order };
     rendered(status, &OrderPage { id: id.to_owned(), unknown, details, l })
 }
 
-fn details(records: &OrderRecords, console: &Console, l: &Layout) -> OrderDetails {
+fn details(records: OrderRecords, console: &Console, l: &Layout) -> OrderDetails {
     let roles = RunningRoles { relay: l.has_role("relay"), worker: l.has_role("worker") };
-    let next = next_steps(records, roles, &console.context.lanes, l.now, l.t);
+    let next = next_steps(&records, roles, &console.context.lanes, l.now, l.t);
     let next = next.into_iter().map(|step| NextStep {
         text: plain(&step.text),
         href: step.href.map(|href| l.link(&href)),
@@ -88,34 +67,27 @@ fn details(records: &OrderRecords, console: &Console, l: &Layout) -> OrderDetail
     };
     let is_overdue = records.order.as_ref().is_some_and(|order| order.status == "pending" && order.overdue);
     let why_not_extend = why_not_close.clone().or_else(|| is_overdue.then(|| l.t.why_past.to_owned()));
-    OrderDetails {
-        facts: records.order.as_ref().map(|order| facts(order, l.t)),
-        next: next.collect(),
-        history: history(records, l),
-        why_not_close,
-        why_not_extend,
-    }
+    let history = history(&records, l);
+    OrderDetails { order: records.order, next: next.collect(), history, why_not_close, why_not_extend }
 }
 
-fn facts(order: &OrderView, t: &Texts) -> Facts {
-    let items: Vec<String> =
-        order.items.iter().map(|item| format!("{} × {}", item.sku, number(item.quantity))).collect();
-    let payment = |payment: &shop::PaymentView| {
-        let transaction = payment.transaction_id.as_ref().map(|id| format!(" · {id}")).unwrap_or_default();
-        plain(&format!("{} · {} · {}{transaction}", payment.gateway, payment.trade_no, payment.state))
-    };
-    Facts {
-        tone: match order.status.as_str() {
+impl OrderPage {
+    /// Returns the CSS class for the status of an order.
+    fn tone(&self, status: &str) -> &'static str {
+        match status {
             "paid" => "good",
             "pending" => "warn",
             _ => "plain",
-        },
-        status: t.order_status(&order.status).to_owned(),
-        amount: money(order.amount_minor, &order.currency),
-        deadline: order.due_at(),
-        created_at: order.created_at,
-        transaction: plain(order.transaction_id.as_deref().unwrap_or_default()),
-        items: plain(&items.join(", ")),
-        payments: order.payments.iter().map(payment).collect(),
+        }
+    }
+
+    fn items(&self, items: &[Item]) -> String {
+        let items: Vec<String> = items.iter().map(|item| format!("{} × {}", item.sku, number(item.quantity))).collect();
+        plain(&items.join(", "))
+    }
+
+    fn payment(&self, payment: &PaymentView) -> String {
+        let transaction = payment.transaction_id.as_ref().map(|id| format!(" · {id}")).unwrap_or_default();
+        plain(&format!("{} · {} · {}{transaction}", payment.gateway, payment.trade_no, payment.state))
     }
 }

@@ -14,7 +14,7 @@ pub(super) struct NextStep {
     pub(super) href: Option<String>,
 }
 
-/// Roles that a running process has. `None` means that the database has not answered yet.
+/// Roles that a running process has. `None` means that the database has not responded yet.
 #[derive(Clone, Copy)]
 pub(super) struct RunningRoles {
     pub(super) relay: Option<bool>,
@@ -38,14 +38,14 @@ pub(super) fn next_steps(
 ) -> Vec<NextStep> {
     let mut steps = outbox_steps(records.in_outbox, roles, t);
     for row in records.parked.iter().filter(|row| row.state == "held") {
-        let text = fill(t.n_parked, &[&row.id, &row.reason]);
+        let text = fill(t.next_parked, &[&row.id, &row.reason]);
         steps.push(NextStep { at: None, text, href: Some(format!("/console/parked/{}", row.id)) });
     }
     match &records.order {
         Some(order) if order.status == "pending" => steps.extend(pending_steps(order, records, roles, lanes, now, t)),
         Some(order) => {
             for payment in order.payments.iter().filter(|payment| payment.state == "open") {
-                let text = fill(t.n_ask, &[&payment.trade_no, &payment.gateway]);
+                let text = fill(t.next_query, &[&payment.trade_no, &payment.gateway]);
                 steps.push(NextStep { at: Some(payment.next_query_at.max(now)), text, href: None });
             }
         }
@@ -55,20 +55,20 @@ pub(super) fn next_steps(
         match refund.state.as_str() {
             "succeeded" => {}
             "needs_person" => {
-                let text = fill(t.n_refund_person, &[&refund.refund_no]);
+                let text = fill(t.next_refund_operator, &[&refund.refund_no]);
                 steps.push(NextStep { at: None, text, href: Some("/console/refunds".to_owned()) });
             }
             _ => {
-                let text = fill(t.n_refund, &[&refund.refund_no]);
+                let text = fill(t.next_refund, &[&refund.refund_no]);
                 steps.push(NextStep { at: Some(refund.next_attempt_at), text, href: None });
             }
         }
     }
     for timer in records.timers.iter().filter(|timer| timer.state == TimerState::Armed) {
-        steps.push(NextStep { at: Some(timer.due_at), text: fill(t.n_timer, &[&timer.id]), href: None });
+        steps.push(NextStep { at: Some(timer.due_at), text: fill(t.next_timer, &[&timer.id]), href: None });
     }
     if steps.is_empty() && records.order.is_some() {
-        steps.push(NextStep { at: None, text: t.n_nothing.to_owned(), href: None });
+        steps.push(NextStep { at: None, text: t.next_nothing.to_owned(), href: None });
     }
     steps.sort_by_key(|step| step.at.unwrap_or(OffsetDateTime::UNIX_EPOCH));
     steps
@@ -77,13 +77,17 @@ pub(super) fn next_steps(
 fn outbox_steps((timeouts, events): (i64, i64), roles: RunningRoles, t: &Texts) -> Vec<NextStep> {
     let mut steps = Vec::new();
     if timeouts > 0 {
-        steps.push(NextStep { at: None, text: t.n_outbox.to_owned(), href: None });
+        steps.push(NextStep { at: None, text: t.next_outbox.to_owned(), href: None });
     }
     if events > 0 {
-        steps.push(NextStep { at: None, text: fill(t.n_outbox_events, &[&events]), href: None });
+        steps.push(NextStep { at: None, text: fill(t.next_outbox_events, &[&events]), href: None });
     }
     if timeouts + events > 0 && roles.relay == Some(false) {
-        steps.push(NextStep { at: None, text: t.n_no_relay.to_owned(), href: Some("/console/processes".to_owned()) });
+        steps.push(NextStep {
+            at: None,
+            text: t.next_no_relay.to_owned(),
+            href: Some("/console/processes".to_owned()),
+        });
     }
     steps
 }
@@ -100,23 +104,23 @@ fn pending_steps(
     if due <= now {
         // If a worker has postponed the order, the last step of the trail has the reason.
         let postponed = records.steps.last().filter(|row| row.step == "sent_on").map(|row| row.detail.as_str());
-        let text = fill(t.n_past, &[&postponed.unwrap_or(t.n_past_worker)]);
+        let text = fill(t.next_past, &[&postponed.unwrap_or(t.next_past_worker)]);
         let mut steps = vec![NextStep { at: None, text, href: None }];
         if roles.worker == Some(false) {
             let href = Some("/console/processes".to_owned());
-            steps.push(NextStep { at: None, text: t.n_no_worker.to_owned(), href });
+            steps.push(NextStep { at: None, text: t.next_no_worker.to_owned(), href });
         }
         return steps;
     }
     let mut steps = Vec::new();
     if records.in_outbox.0 == 0 {
         for (at, next_lane) in hops(published_at(order, records), due, lanes).into_iter().filter(|(at, _)| *at > now) {
-            let text = next_lane.map_or_else(|| t.n_lane.to_owned(), |lane| fill(t.n_hop, &[&lane]));
+            let text = next_lane.map_or_else(|| t.next_lane.to_owned(), |lane| fill(t.next_hop, &[&lane]));
             steps.push(NextStep { at: Some(at), text, href: None });
         }
     }
-    steps.push(NextStep { at: Some(due), text: t.n_due.to_owned(), href: None });
-    steps.push(NextStep { at: due.checked_add(SWEPT_AFTER), text: t.n_sweep.to_owned(), href: None });
+    steps.push(NextStep { at: Some(due), text: t.next_due.to_owned(), href: None });
+    steps.push(NextStep { at: due.checked_add(SWEPT_AFTER), text: t.next_sweep.to_owned(), href: None });
     steps
 }
 
@@ -186,10 +190,10 @@ mod tests {
         let order = order("pending", 1_800);
         let steps_at_start = steps(&order, RUNNING, at(1));
         let last: Vec<&str> = steps_at_start.iter().rev().take(3).map(|(_, text)| text.as_str()).collect();
-        assert_eq!(last, [EN.n_sweep, EN.n_due, EN.n_lane]);
+        assert_eq!(last, [EN.next_sweep, EN.next_due, EN.next_lane]);
         let times: Vec<i64> = steps_at_start.iter().filter_map(|(at, _)| *at).collect();
         assert!(times.is_sorted() && times.iter().all(|at| *at > 1), "{steps_at_start:?}");
-        let received = steps_at_start.iter().find(|(_, text)| text == EN.n_lane).unwrap().0.unwrap();
+        let received = steps_at_start.iter().find(|(_, text)| text == EN.next_lane).unwrap().0.unwrap();
         assert!((1_780..1_800).contains(&received), "a worker receives it some seconds early: {received}");
         assert_eq!(steps(&order, RUNNING, at(1_799)).len(), 2, "the worker holds it");
     }
@@ -199,15 +203,15 @@ mod tests {
         let in_outbox = OrderRecords { in_outbox: (1, 2), ..order("pending", 10) };
         let waiting = steps(&in_outbox, RunningRoles { relay: Some(false), ..RUNNING }, at(1));
         assert!(
-            waiting[0].1 == EN.n_outbox && waiting[1].1.contains("2 events") && waiting[2].1 == EN.n_no_relay,
+            waiting[0].1 == EN.next_outbox && waiting[1].1.contains("2 events") && waiting[2].1 == EN.next_no_relay,
             "{waiting:?}"
         );
         let overdue = steps(&order("pending", 10), RunningRoles { worker: Some(false), ..RUNNING }, at(20));
-        assert!(overdue[0].1.contains(EN.n_past_worker) && overdue[1].1 == EN.n_no_worker, "{overdue:?}");
+        assert!(overdue[0].1.contains(EN.next_past_worker) && overdue[1].1 == EN.next_no_worker, "{overdue:?}");
     }
 
     #[test]
     fn a_closed_order_has_no_next_steps() {
-        assert_eq!(steps(&order("closed", 10), RUNNING, at(20)), [(None, EN.n_nothing.to_owned())]);
+        assert_eq!(steps(&order("closed", 10), RUNNING, at(20)), [(None, EN.next_nothing.to_owned())]);
     }
 }

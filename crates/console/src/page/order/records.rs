@@ -1,5 +1,3 @@
-use std::fmt::Display;
-
 use order::OrderId;
 use outbox::{Timer, TimerFilter};
 use shop::{OrderError, OrderView, TimelineEntry};
@@ -27,35 +25,31 @@ const STEPS_MAX: i64 = 500;
 /// Maximum number of timers, parked messages and operators' actions that are loaded, each.
 const ROWS_MAX: i64 = 50;
 
-pub(super) async fn load(console: &Console, id: &str) -> Result<OrderRecords, String> {
-    let order = OrderId::new(id).map_err(text)?;
+pub(super) async fn load(console: &Console, id: &str) -> anyhow::Result<OrderRecords> {
+    let order = OrderId::new(id)?;
     let client = &console.context.client;
-    let mut connection = console.context.pool.get().await.map_err(text)?;
+    let mut connection = console.context.pool.get().await?;
     let view = match shop::show(&mut connection, &order).await {
         Ok(view) => Some(view),
         Err(OrderError::Unknown(_)) => None,
-        Err(error) => return Err(text(error)),
+        Err(error) => return Err(error.into()),
     };
     let timeline = match shop::timeline(&mut connection, &order).await {
         Ok(entries) => entries,
         Err(OrderError::Unknown(_)) => Vec::new(),
-        Err(error) => return Err(text(error)),
+        Err(error) => return Err(error.into()),
     };
     let filter = TimerFilter { subject: Some(id.to_owned()), ..TimerFilter::default() };
-    let timers = outbox::timers(&mut connection, &filter, ROWS_MAX as usize).await.map_err(text)?;
+    let timers = outbox::timers(&mut connection, &filter, ROWS_MAX as usize).await?;
     drop(connection);
     Ok(OrderRecords {
         order: view,
         timeline,
         timers,
-        steps: store::order_steps(client, id, STEPS_MAX).await.map_err(text)?,
-        actions: OperatorActions::new(client.clone()).about(id, ROWS_MAX).await.map_err(text)?,
-        parked: ParkedTable::new(client.clone()).of_order(id, ROWS_MAX).await.map_err(text)?,
-        refunds: Refunds::new(client.clone()).of_order(id).await.map_err(text)?,
-        in_outbox: store::waiting_in_outbox(client, id).await.map_err(text)?,
+        steps: store::order_steps(client, id, STEPS_MAX).await?,
+        actions: OperatorActions::new(client.clone()).about(id, ROWS_MAX).await?,
+        parked: ParkedTable::new(client.clone()).of_order(id, ROWS_MAX).await?,
+        refunds: Refunds::new(client.clone()).of_order(id).await?,
+        in_outbox: store::waiting_in_outbox(client, id).await?,
     })
-}
-
-fn text(error: impl Display) -> String {
-    error.to_string()
 }

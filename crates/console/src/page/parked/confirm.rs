@@ -1,16 +1,11 @@
-use std::sync::Arc;
-
 use askama::Template;
-use axum::extract::{Extension, State};
 use axum::response::Response;
 use store::{ParkedState, ParkedTable};
-use worker::ParkedSelection;
 
 use super::selection::{back_path, selected_messages};
-use crate::console::Console;
+use crate::console::ConsoleState;
 use crate::format::messages;
 use crate::layout::{Layout, render};
-use crate::page_request::PageRequest;
 use crate::snapshot::GROUP_MAX;
 use crate::text::fill;
 
@@ -18,13 +13,11 @@ use crate::text::fill;
 #[template(path = "parked_confirm.html")]
 struct ConfirmPage {
     l: Layout,
-    action: &'static str,
+    /// Address to which the form is posted.
+    target: String,
     question: Result<String, String>,
-    cutoff: Option<String>,
     yes: &'static str,
     ids: Vec<i64>,
-    reason: String,
-    until: String,
     back: String,
     is_drop: bool,
     /// Reason why the button is disabled.
@@ -32,22 +25,18 @@ struct ConfirmPage {
 }
 
 /// Asks for confirmation before messages are changed. It is a page, not a dialog, because browsers may block scripts.
-pub(crate) async fn show(State(console): State<Arc<Console>>, Extension(request): Extension<PageRequest>) -> Response {
-    let (action, state) = match request.query.get("action") {
-        "drop" => ("parked-drop", ParkedState::Held),
-        "restore" => ("parked-restore", ParkedState::Dropped),
-        _ => ("parked-requeue", ParkedState::Held),
-    };
-    let title = request.texts().confirm_title;
-    let l = Layout::new(&console, request, title).await.still();
+pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
+    let l = Layout { title: l.t.confirm_title.to_owned(), ..l }.without_refresh();
     let t = l.t;
-    let (question, yes) = match action {
-        "parked-drop" => (t.confirm_drop, t.drop),
-        "parked-restore" => (t.confirm_restore, t.restore),
-        _ => (t.confirm_requeue, t.requeue),
+    let (action, state, question, yes) = match l.request.query.get("action") {
+        "drop" => ("parked-drop", ParkedState::Held, t.confirm_drop, t.drop),
+        "restore" => ("parked-restore", ParkedState::Dropped, t.confirm_restore, t.restore),
+        _ => ("parked-requeue", ParkedState::Held, t.confirm_requeue, t.requeue),
     };
+    let table = ParkedTable::new(console.client());
     let count = match selected_messages(&l.request.query) {
-        Some(choice) => count(&console, &choice, state).await,
+        // One more than is shown, so that the page can display "or more".
+        Some(selection) => table.count_up_to(&selection.filter, state, selection.until, GROUP_MAX + 1).await,
         None => Ok(0),
     };
     let why_not = match count {
@@ -59,28 +48,9 @@ pub(crate) async fn show(State(console): State<Arc<Console>>, Extension(request)
     let question = match count {
         Ok(0) => Err(t.nothing_chosen.to_owned()),
         Ok(count) => Ok(fill(question, &[&messages(count, t)])),
-        Err(why) => Err(fill(t.cannot_look, &[&why])),
+        Err(why) => Err(fill(t.cannot_load, &[&why])),
     };
-    let query = &l.request.query;
-    let page = ConfirmPage {
-        action,
-        question,
-        cutoff: query.optional("until").map(|until| fill(t.confirm_cutoff, &[&until])),
-        yes,
-        ids: query.numbers("id"),
-        reason: query.get("reason").to_owned(),
-        until: query.get("until").to_owned(),
-        back: l.link(&back_path(query)),
-        is_drop: action == "parked-drop",
-        why_not,
-        l,
-    };
-    render(&page)
-}
-
-async fn count(console: &Console, choice: &ParkedSelection, state: ParkedState) -> Result<i64, String> {
-    let table = ParkedTable::new(console.context.client.clone());
-    // One more than is shown, so that the page can display "or more".
-    let count = table.count_up_to(&choice.filter, state, choice.until, GROUP_MAX + 1).await;
-    count.map_err(|error| error.to_string())
+    let target = l.link(&format!("/console/act/{action}"));
+    let (ids, back) = (l.request.query.numbers("id"), l.link(&back_path(&l.request.query)));
+    render(&ConfirmPage { target, question, yes, ids, back, is_drop: action == "parked-drop", why_not, l })
 }

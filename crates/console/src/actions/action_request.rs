@@ -1,0 +1,133 @@
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Result;
+use order::Operator;
+use retry::Policy;
+use store::{ActionEnd, ActionStart, NewAction, OperatorActions};
+use tokio::time::{interval, timeout};
+use worker::BulkProgress;
+
+use super::action::Action;
+use super::subject::new_record;
+use crate::console::Console;
+use crate::page_request::PageRequest;
+use crate::parameters::Parameters;
+
+/// Submitted form of an action.
+pub(crate) struct ActionRequest {
+    pub(crate) console: Arc<Console>,
+    pub(crate) page: PageRequest,
+    pub(crate) action: Action,
+    pub(crate) form: Parameters,
+}
+
+/// ID of an action's row in `operator_actions`.
+pub(super) type ActionId = i64;
+
+/// Result of an action, as a sentence about the new state or the error, and the number of items handled.
+pub(super) type Outcome = (Result<String>, i64);
+
+/// Maximum time for which a response waits for an action that runs in the background.
+const RESPONSE_DELAY_MAX: Duration = Duration::from_secs(1);
+
+/// Interval at which the progress of a background action is stored.
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Attempts to store how an action ended. With the delays between them they last some seconds, which bridges a short
+/// outage of the database.
+const END_ATTEMPTS: u32 = 5;
+
+impl ActionRequest {
+    /// Returns the value of a field, or an empty text. Blanks stay, because they may be part of a name.
+    pub(super) fn field(&self, name: &str) -> &str {
+        self.form.exact(name).unwrap_or_default()
+    }
+
+    /// Returns the user, as the log of an order names operators.
+    pub(super) fn operator(&self) -> Operator {
+        Operator { kind: "operator".to_owned(), name: self.page.visitor.name.clone() }
+    }
+
+    /// Returns the row that is stored before the action runs.
+    pub(super) fn record(&self) -> NewAction {
+        let note = self.form.optional("note").map(|note| note.chars().take(1_000).collect());
+        NewAction { note, ..new_record(&self.page.visitor, Some(self.action), &self.form) }
+    }
+
+    /// Runs a short action within the request. An error of `work` is recorded, not returned: an error means that the
+    /// action has not started, because it cannot be recorded. If the same action is already running, its ID is returned.
+    pub(super) async fn execute(
+        &self,
+        record: NewAction,
+        work: impl Future<Output = Result<String>>,
+    ) -> Result<ActionId> {
+        let actions = OperatorActions::new(self.console.client());
+        let id = match actions.begin(&record).await? {
+            ActionStart::Started(id) => id,
+            ActionStart::AlreadyRunning(id) => return Ok(id),
+        };
+        let result = work.await;
+        let NewAction { operator, action, subject, .. } = record;
+        let done = result.is_ok();
+        tracing::info!(operator, action, subject, done, "operator action ended");
+        record_end(&actions, id, (result, i64::from(done))).await;
+        Ok(id)
+    }
+
+    /// As [`Self::execute`], for an action that can take long. The response waits for a moment and then shows the
+    /// progress, while the action continues. `work` receives the action's ID and reports its progress. The process
+    /// waits for it before it exits.
+    pub(super) async fn execute_in_background<F: Future<Output = Outcome> + Send + 'static>(
+        &self,
+        record: NewAction,
+        work: impl FnOnce(ActionId, Arc<BulkProgress>) -> F,
+    ) -> Result<ActionId> {
+        let actions = OperatorActions::new(self.console.client());
+        let id = match actions.begin(&record).await? {
+            ActionStart::Started(id) => id,
+            ActionStart::AlreadyRunning(id) => return Ok(id),
+        };
+        let progress = Arc::new(BulkProgress::new(self.console.context.shutdown.clone()));
+        let work = work(id, Arc::clone(&progress));
+        let task = self.console.context.tasks.spawn(async move {
+            tokio::pin!(work);
+            let mut ticks = interval(PROGRESS_INTERVAL);
+            let (result, count) = loop {
+                tokio::select! {
+                    outcome = &mut work => break outcome,
+                    _ = ticks.tick() => {
+                        let _ = actions.progress(id, signed(progress.handled())).await;
+                    }
+                }
+            };
+            let NewAction { operator, action, subject, .. } = record;
+            tracing::info!(operator, action, subject, count, done = result.is_ok(), "operator action ended");
+            record_end(&actions, id, (result, count)).await;
+        });
+        let _ = timeout(RESPONSE_DELAY_MAX, task).await;
+        Ok(id)
+    }
+}
+
+async fn record_end(actions: &OperatorActions, id: ActionId, (result, handled): Outcome) {
+    let (end, after) = match result {
+        Ok(after) => (ActionEnd::Done, after),
+        Err(error) => (ActionEnd::Failed, error.to_string()),
+    };
+    let mut delays = Policy::RECONNECT.delays();
+    for attempts_left in (0..END_ATTEMPTS).rev() {
+        match actions.end(id, end, &after, handled).await {
+            Ok(()) => return,
+            Err(error) if attempts_left == 0 => {
+                tracing::warn!(%error, id, after, "cannot record the result of an operator action");
+            }
+            Err(_) => tokio::time::sleep(delays.next_delay()).await,
+        }
+    }
+}
+
+/// Converts a count for PostgreSQL, which has no unsigned integers.
+pub(super) fn signed(count: u64) -> i64 {
+    i64::try_from(count).unwrap_or(i64::MAX)
+}

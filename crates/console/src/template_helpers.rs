@@ -1,0 +1,116 @@
+//! Functions that all templates call on their [`Layout`]: links, formatted values, and the state of buttons.
+
+use std::fmt::Display;
+
+use time::OffsetDateTime;
+
+use crate::format::{Moment, duration_in, money, number, order_path, plain};
+use crate::layout::Layout;
+use crate::text::{advice, fill};
+
+impl Layout {
+    pub(crate) fn may_act(&self) -> bool {
+        self.request.may_act()
+    }
+
+    pub(crate) fn link(&self, path: &str) -> String {
+        self.request.link(path)
+    }
+
+    /// Returns the link to an order's page.
+    pub(crate) fn order(&self, id: &str) -> String {
+        self.request.link(&order_path(id))
+    }
+
+    /// Returns the link to a parked message.
+    pub(crate) fn message(&self, id: &i64) -> String {
+        self.request.link(&format!("/console/parked/{id}"))
+    }
+
+    /// Makes a foreign text safe to show.
+    pub(crate) fn plain(&self, text: &str) -> String {
+        plain(text)
+    }
+
+    /// As [`Self::plain`]; a missing text is empty.
+    pub(crate) fn optional(&self, text: &Option<String>) -> String {
+        plain(text.as_deref().unwrap_or_default())
+    }
+
+    /// As [`Self::plain`], for the first characters of a text.
+    pub(crate) fn beginning(&self, text: &str, characters_max: usize) -> String {
+        plain(&text.chars().take(characters_max).collect::<String>())
+    }
+
+    /// Returns the advice for a message that was parked for this reason.
+    pub(crate) fn advice(&self, reason: &str) -> &'static str {
+        advice(reason, self.language())
+    }
+
+    pub(crate) fn number(&self, value: &i64) -> String {
+        number(*value)
+    }
+
+    pub(crate) fn money(&self, minor: &i64, currency: &str) -> String {
+        money(*minor, currency)
+    }
+
+    /// Returns a time as HTML, with its distance from now. It contains no foreign text.
+    pub(crate) fn time(&self, at: &OffsetDateTime) -> String {
+        self.time_of(&Moment::of(*at, self.now))
+    }
+
+    pub(crate) fn time_of(&self, moment: &Moment) -> String {
+        let Moment { machine, utc, distance, is_ahead } = moment;
+        let distance = duration_in(*distance, self.request.language);
+        let distance = fill(if *is_ahead { self.t.in_time } else { self.t.ago }, &[&distance]);
+        format!("<time datetime=\"{machine}\">{utc} UTC</time> <span class=\"ago\">{distance}</span>")
+    }
+
+    /// Returns a time as HTML, without its distance from now.
+    pub(crate) fn time_only(&self, at: &OffsetDateTime) -> String {
+        let Moment { machine, utc, .. } = Moment::of(*at, self.now);
+        format!("<time datetime=\"{machine}\">{utc} UTC</time>")
+    }
+
+    /// Returns a time as HTML, to the millisecond.
+    pub(crate) fn time_exact(&self, at: &OffsetDateTime) -> String {
+        let Moment { machine, utc, .. } = Moment::of(*at, self.now);
+        format!("<time datetime=\"{machine}\">{utc}.{:03} UTC</time>", at.millisecond())
+    }
+
+    /// Fills one value into a text.
+    pub(crate) fn fill1(&self, text: &str, value: impl Display) -> String {
+        plain(&fill(text, &[&value]))
+    }
+
+    pub(crate) fn progress(&self, handled: &i64, total: &i64) -> String {
+        fill(self.t.progress, &[&number(*handled.min(total)), &number(*total)])
+    }
+
+    /// Returns the time, the operator and the duration of a check as HTML.
+    pub(crate) fn ran(&self, at: &OffsetDateTime, by: &str, took: &str) -> String {
+        let by = by.replace('&', "&amp;").replace('<', "&lt;");
+        fill(self.t.ran, &[&self.time(at), &by, &took])
+    }
+
+    /// Returns the attribute that disables a button for users with the role `look`.
+    pub(crate) fn disabled(&self) -> &'static str {
+        if self.may_act() { "" } else { " disabled" }
+    }
+
+    /// Returns the attribute that disables a button for users with the role `look`, or for everybody if there is
+    /// a reason.
+    pub(crate) fn disabled_if(&self, why_not: &Option<String>) -> &'static str {
+        if why_not.is_some() { " disabled" } else { self.disabled() }
+    }
+
+    /// Returns the reason why a button is disabled, or else `otherwise`.
+    pub(crate) fn hint<'a>(&'a self, why_not: &'a Option<String>, otherwise: &'a str) -> &'a str {
+        if self.may_act() { why_not.as_deref().unwrap_or(otherwise) } else { self.t.why_disabled }
+    }
+
+    pub(crate) fn hint_of_role<'a>(&'a self, otherwise: &'a str) -> &'a str {
+        if self.may_act() { otherwise } else { self.t.why_disabled }
+    }
+}
