@@ -42,9 +42,10 @@ fn why_not_local(headers: &HeaderMap) -> Option<String> {
     let text = |name: &str| headers.get(name).map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned());
     let host = text("host").unwrap_or_default();
     if !is_loopback(&host) {
+        let host: String = host.chars().take(100).collect();
         return Some(format!(
-            "without a token (OVERDUE_API_TOKEN) Overdue accepts only local host names, not {:?}: use 127.0.0.1, localhost or [::1]",
-            host.chars().take(100).collect::<String>()
+            "without a token (OVERDUE_API_TOKEN) Overdue accepts only local host names, not {host:?}: \
+             use 127.0.0.1, localhost or [::1]"
         ));
     }
     let other_origin = text("origin").filter(|origin| origin.split_once("://").is_none_or(|(_, from)| from != host));

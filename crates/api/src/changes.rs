@@ -14,13 +14,14 @@ use store::Actor;
 use crate::body::{Close, CreateOrder, DecidePayment, Extend, Pay};
 use crate::idempotency::{JsonResponse, once, require_key};
 use crate::input::{PathOrder, invalid, operator, order_id, parse, parse_or_default, text};
-use crate::orders::look_up;
+use crate::orders::load;
 use crate::service::{OrderService, SETTLE_WAIT};
 use crate::transaction::in_transaction;
 use crate::{Problem, ProblemKind};
 
 /// Creates an order, reserves its stock and arms its payment timeout.
-#[cfg_attr(test, utoipa::path(post, path = "/orders", request_body = CreateOrder, tag = "orders", security(("bearer" = [])),
+#[cfg_attr(test, utoipa::path(post, path = "/orders", request_body = CreateOrder,
+    tag = "orders", security(("bearer" = [])),
     params(crate::parameters::KeyHeader<false>),
     responses((status = 201, description = "The order was created", body = shop::OrderView))))]
 pub(crate) async fn create(
@@ -39,7 +40,7 @@ pub(crate) async fn create(
         let new = order.into_new(id);
         let create = async |connection: &mut PgConnection| Ok(shop::create_in(connection, &new, &options).await?);
         in_transaction(&service.pool, request.as_ref(), create).await?;
-        Ok(JsonResponse::new(StatusCode::CREATED, &look_up(&service, &new.id).await?))
+        Ok(JsonResponse::new(StatusCode::CREATED, &load(&service, &new.id).await?))
     })
     .await
 }
@@ -47,7 +48,8 @@ pub(crate) async fn create(
 /// Marks an order as paid.
 ///
 /// After the deadline the request is rejected, and the order is closed.
-#[cfg_attr(test, utoipa::path(post, path = "/orders/{id}/pay", request_body = Pay, tag = "orders", security(("bearer" = [])),
+#[cfg_attr(test, utoipa::path(post, path = "/orders/{id}/pay", request_body = Pay,
+    tag = "orders", security(("bearer" = [])),
     params(PathOrder, crate::parameters::KeyHeader<false>),
     responses((status = 200, description = "The order is paid", body = shop::OrderView))))]
 pub(crate) async fn pay(request: ChangeRequest) -> Result<Response, Problem> {
@@ -72,7 +74,8 @@ pub(crate) async fn cancel(request: ChangeRequest) -> Result<Response, Problem> 
 /// Accepts a payment that needs an operator's decision, such as one with another amount. The order is then paid.
 ///
 /// A payment can also be accepted after the deadline.
-#[cfg_attr(test, utoipa::path(post, path = "/orders/{id}/accept-payment", request_body = DecidePayment, tag = "orders", security(("bearer" = [])),
+#[cfg_attr(test, utoipa::path(post, path = "/orders/{id}/accept-payment", request_body = DecidePayment,
+    tag = "orders", security(("bearer" = [])),
     params(PathOrder, crate::parameters::KeyHeader<false>),
     responses((status = 200, description = "The payment was accepted, and the order is paid",
                body = shop::OrderView))))]
@@ -87,7 +90,8 @@ pub(crate) async fn accept_payment(request: ChangeRequest) -> Result<Response, P
 /// Refunds a payment that needs an operator's decision.
 ///
 /// If the order is past its deadline, it is closed afterwards.
-#[cfg_attr(test, utoipa::path(post, path = "/orders/{id}/return-payment", request_body = DecidePayment, tag = "orders", security(("bearer" = [])),
+#[cfg_attr(test, utoipa::path(post, path = "/orders/{id}/return-payment", request_body = DecidePayment,
+    tag = "orders", security(("bearer" = [])),
     params(PathOrder, crate::parameters::KeyHeader<false>),
     responses((status = 200, description = "The refund has begun", body = shop::OrderView))))]
 pub(crate) async fn return_payment(request: ChangeRequest) -> Result<Response, Problem> {
@@ -96,7 +100,7 @@ pub(crate) async fn return_payment(request: ChangeRequest) -> Result<Response, P
     };
     let id = &request.id;
     // The order is loaded first, so that no payment is refunded for an order that cannot be returned to the client.
-    look_up(&request.service, id).await?;
+    load(&request.service, id).await?;
     let refund = async |connection: &mut PgConnection| Ok(shop::return_payment_in(connection, id, &decision).await?);
     request.apply("return-payment", refund).await
 }
@@ -109,7 +113,8 @@ fn decision(body: &[u8]) -> Result<(PaymentDecision, Option<i64>), Problem> {
 }
 
 /// Moves the payment deadline of an order to a later time.
-#[cfg_attr(test, utoipa::path(post, path = "/orders/{id}/extend", request_body = Extend, tag = "orders", security(("bearer" = [])),
+#[cfg_attr(test, utoipa::path(post, path = "/orders/{id}/extend", request_body = Extend,
+    tag = "orders", security(("bearer" = [])),
     params(PathOrder, crate::parameters::KeyHeader<false>),
     responses((status = 200, description = "The order has the new deadline", body = shop::OrderView))))]
 pub(crate) async fn extend(request: ChangeRequest) -> Result<Response, Problem> {
@@ -127,7 +132,8 @@ pub(crate) async fn extend(request: ChangeRequest) -> Result<Response, Problem> 
 ///
 /// As at the deadline, Overdue queries the payment gateway first. Status 202 means that the close is still in progress
 /// and continues in the background.
-#[cfg_attr(test, utoipa::path(post, path = "/orders/{id}/close", request_body = Close, tag = "orders", security(("bearer" = [])),
+#[cfg_attr(test, utoipa::path(post, path = "/orders/{id}/close", request_body = Close,
+    tag = "orders", security(("bearer" = [])),
     params(PathOrder, crate::parameters::KeyHeader<true>),
     responses((status = 200, description = "The order is closed, or was paid meanwhile", body = shop::OrderView),
               (status = 202, description = "The order is being closed", body = shop::OrderView))))]
@@ -149,7 +155,7 @@ pub(crate) async fn close(ChangeRequest { service, id, headers, body }: ChangeRe
             Err(problem) if problem.kind == ProblemKind::OrderNotPending => {}
             Err(problem) => return Err(problem),
         }
-        let view = look_up(&service, &id).await?;
+        let view = load(&service, &id).await?;
         match view.status.as_str() {
             "closed" => Ok(JsonResponse::new(StatusCode::OK, &view)),
             "pending" => Ok(JsonResponse::new(StatusCode::ACCEPTED, &view)),
@@ -193,7 +199,7 @@ impl ChangeRequest {
                 }
                 return Err(problem);
             }
-            Ok(JsonResponse::new(StatusCode::OK, &look_up(service, id).await?))
+            Ok(JsonResponse::new(StatusCode::OK, &load(service, id).await?))
         })
         .await
     }

@@ -14,10 +14,13 @@ use crate::{Problem, ProblemKind};
 /// Receives a gateway's notification of a payment or refund.
 ///
 /// Overdue verifies the signature. The gateway repeats the notification unless the status is 2xx.
-#[cfg_attr(test, utoipa::path(post, path = "/payments/{gateway}/notify", tag = "payments", params(("gateway" = String, Path)),
-    request_body(content = String, description = "Notification in the gateway's own form, with its signature in the headers"),
+#[cfg_attr(test, utoipa::path(post, path = "/payments/{gateway}/notify",
+    tag = "payments", params(("gateway" = String, Path)),
+    request_body(content = String,
+                 description = "Notification in the gateway's own form, with its signature in the headers"),
     responses((status = 204, description = "The notification was accepted"),
-              (status = 200, description = "The notification was accepted; the body is the one that the gateway expects",
+              (status = 200,
+               description = "The notification was accepted; the body is the one that the gateway expects",
                body = String, content_type = "text/plain"))))]
 pub(crate) async fn notify(
     State(service): State<Arc<OrderService>>,

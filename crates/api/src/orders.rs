@@ -31,10 +31,10 @@ pub(crate) async fn show(
     if let Some(view) = replicated.filter(|view| !view.overdue) {
         return Ok(tagged(&headers, &view));
     }
-    let mut view = look_up(&service, &id).await?;
+    let mut view = load(&service, &id).await?;
     if view.overdue {
         service.passive.settle_if_due(&id, None, SETTLE_WAIT).await;
-        view = look_up(&service, &id).await?;
+        view = load(&service, &id).await?;
     }
     Ok(tagged(&headers, &view))
 }
@@ -63,7 +63,7 @@ pub(crate) async fn timeline(
 }
 
 /// Returns the current state of an order from the primary database.
-pub(crate) async fn look_up(service: &OrderService, id: &OrderId) -> Result<OrderView, Problem> {
+pub(crate) async fn load(service: &OrderService, id: &OrderId) -> Result<OrderView, Problem> {
     let view = shop::show(&mut *service.pool.get().await?, id).await;
     view.map_err(|error| service.not_found(error))
 }

@@ -47,7 +47,8 @@ pub(crate) struct TimerQuery {
 ///
 /// The last request wins, and repeating a request changes nothing. With `If-Match` and an `ETag`, the timer is moved
 /// only if it has not changed since. With `If-None-Match: *`, it is armed only if it does not exist.
-#[cfg_attr(test, utoipa::path(put, path = "/timers/{kind}/{subject}", request_body = ArmTimer, tag = "timers", security(("bearer" = [])),
+#[cfg_attr(test, utoipa::path(put, path = "/timers/{kind}/{subject}", request_body = ArmTimer,
+    tag = "timers", security(("bearer" = [])),
     params(PathTimer, ("If-Match" = Option<String>, Header), ("If-None-Match" = Option<String>, Header)),
     responses((status = 200, description = "The timer was moved, or is unchanged", body = TimerView),
               (status = 201, body = TimerView, description = "The timer did not exist before"))))]
@@ -71,7 +72,7 @@ pub(crate) async fn arm(
     };
     let is_new = in_transaction(&service.pool, None, arm).await?.unwrap_or_default();
     let status = if is_new { StatusCode::CREATED } else { StatusCode::OK };
-    Ok(timer_response(status, look_up(&service, &id).await?))
+    Ok(timer_response(status, load(&service, &id).await?))
 }
 
 /// Returns a timer.
@@ -85,7 +86,7 @@ pub(crate) async fn show(
     PathTimer(id): PathTimer,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
-    let timer = look_up(&service, &id).await?;
+    let timer = load(&service, &id).await?;
     Ok(tagged_as(&headers, &tag(&timer), json_line(&TimerView::from(timer))))
 }
 
@@ -113,14 +114,15 @@ pub(crate) async fn cancel(
         }
     };
     in_transaction(&service.pool, None, cancel).await?;
-    Ok(timer_response(StatusCode::OK, look_up(&service, &id).await?))
+    Ok(timer_response(StatusCode::OK, load(&service, &id).await?))
 }
 
 /// Fires an armed timer now.
 ///
 /// Status 202 means that the timer has not fired yet, and fires in the background. A timer that has already fired does
 /// not change.
-#[cfg_attr(test, utoipa::path(post, path = "/timers/{kind}/{subject}/fire", tag = "timers", security(("bearer" = [])), params(PathTimer),
+#[cfg_attr(test, utoipa::path(post, path = "/timers/{kind}/{subject}/fire",
+    tag = "timers", security(("bearer" = [])), params(PathTimer),
     responses((status = 200, description = "The timer has fired", body = TimerView),
               (status = 202, description = "The timer fires in the background", body = TimerView))))]
 pub(crate) async fn fire(
@@ -132,7 +134,7 @@ pub(crate) async fn fire(
     if in_transaction(&service.pool, None, make_due).await?.unwrap_or_default() {
         service.timers.fire_now(&id, SETTLE_WAIT).await;
     }
-    let timer = look_up(&service, &id).await?;
+    let timer = load(&service, &id).await?;
     match timer.state {
         TimerState::Fired => Ok(timer_response(StatusCode::OK, timer)),
         TimerState::Armed => Ok(timer_response(StatusCode::ACCEPTED, timer)),
@@ -190,7 +192,7 @@ fn check_is_expected(service: &OrderService, id: &TimerId) -> Result<(), Problem
     service.timers.is_expected(id).then_some(()).ok_or_else(|| Problem::new(ProblemKind::UnexpectedTimer, detail()))
 }
 
-async fn look_up(service: &OrderService, id: &TimerId) -> Result<Timer, Problem> {
+async fn load(service: &OrderService, id: &TimerId) -> Result<Timer, Problem> {
     outbox::timer(&mut *service.pool.get().await?, id).await?.ok_or_else(|| unknown(id))
 }
 

@@ -74,7 +74,7 @@ impl Layout {
         let (t, now) = (request.texts(), time_of(&snapshot));
         let mut layout = Self { t, title: String::new(), snapshot, now, notice: None, refreshes: true, request };
         layout.title = layout.menu().iter().find(|entry| entry.is_current).map_or("", |entry| entry.text).to_owned();
-        layout.notice = layout.look_up_notice(console).await;
+        layout.notice = layout.load_notice(console).await;
         layout
     }
 
@@ -89,7 +89,7 @@ impl Layout {
     }
 
     /// Loads the action that the query parameter `done` names.
-    async fn look_up_notice(&self, console: &Console) -> Option<Notice> {
+    async fn load_notice(&self, console: &Console) -> Option<Notice> {
         let id: i64 = self.request.query.optional("done")?.parse().ok()?;
         let row = OperatorActions::new(console.client()).get(id).await.ok()??;
         Some(self.notice(&row))

@@ -44,7 +44,8 @@ pub const PAGES: [&str; 15] = [
 ];
 
 /// Allows only the console's own files, and neither inline scripts nor frames (<https://www.w3.org/TR/CSP3/>).
-const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
+const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; \
+    img-src 'self' data:; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
 /// Maximum size of a form that is read in order to record a refused action.
 const FORM_BYTES_MAX: usize = 64 * 1024;

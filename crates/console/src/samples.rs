@@ -98,11 +98,11 @@ pub(crate) fn queues() -> Vec<QueueState> {
     lanes.into_iter().chain([queue("overdue.v1.due.0", Some(4), 2), queue("overdue.v1.parked", Some(0), 1)]).collect()
 }
 
-pub(crate) fn answered<T>(value: T) -> LastResponse<T> {
+pub(crate) fn responding<T>(value: T) -> LastResponse<T> {
     LastResponse { last: Some((Arc::new(value), now())), outage: None }
 }
 
-pub(crate) fn unanswered<T>() -> LastResponse<T> {
+pub(crate) fn unreachable_server<T>() -> LastResponse<T> {
     LastResponse { last: None, outage: Some((now(), "connection refused".to_owned())) }
 }
 

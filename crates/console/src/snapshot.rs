@@ -77,6 +77,7 @@ const FRESH_FOR: Duration = Duration::from_millis(1_900);
 /// Maximum age of the queues' figures, which RabbitMQ itself updates every five seconds.
 const QUEUES_FRESH_FOR: Duration = Duration::from_secs(5);
 
+/// Maximum time that a server may take to respond.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Time for which a page waits for a refresh if it has an older snapshot to show.
@@ -219,8 +220,8 @@ async fn within_timeout<T, E: std::fmt::Display>(query: impl Future<Output = Res
     }
 }
 
-/// Loads the state of the database. Of `minutes`, which were loaded before, the last two are loaded again: the last one may not have
-/// been over, and heartbeats for the one before it may have been outstanding.
+/// Loads the state of the database. Of `minutes`, which were loaded before, the last two are loaded again: the last one
+/// may not have been over, and heartbeats for the one before it may have been outstanding.
 async fn load_database_state(client: &Client, mut minutes: Vec<MinuteTotals>) -> Result<DatabaseState, StoreError> {
     let processes = Processes::new(client.clone());
     let since = minutes.last().map(|minute| minute.at - Duration::from_secs(60));
@@ -248,13 +249,13 @@ mod tests {
 
     #[test]
     fn the_last_answer_stays_and_an_outage_has_one_begin() {
-        let mut answer = LastResponse::default();
-        answer.update(Ok(1));
-        answer.update(Err("refused".to_owned()));
-        let since = answer.outage.clone().unwrap().0;
-        answer.update(Err("silent".to_owned()));
-        assert_eq!((answer.value(), answer.outage.clone().unwrap()), (Some(&1), (since, "silent".to_owned())));
-        answer.update(Ok(2));
-        assert_eq!((answer.value(), answer.outage.clone()), (Some(&2), None));
+        let mut response = LastResponse::default();
+        response.update(Ok(1));
+        response.update(Err("refused".to_owned()));
+        let since = response.outage.clone().unwrap().0;
+        response.update(Err("silent".to_owned()));
+        assert_eq!((response.value(), response.outage.clone().unwrap()), (Some(&1), (since, "silent".to_owned())));
+        response.update(Ok(2));
+        assert_eq!((response.value(), response.outage.clone()), (Some(&2), None));
     }
 }

@@ -19,7 +19,8 @@ pub async fn cancel(connection: &mut PgConnection, id: &OrderId) -> Result<(), O
 /// Cancels an order in the caller's transaction.
 pub async fn cancel_in(transaction: &mut PgConnection, id: &OrderId) -> Result<(), OrderError> {
     let cancelled = sqlx::query(
-        "update orders set status = 'cancelled' where id = $1 and status = 'pending' and 1 = (select count(*) from orders where id = $1)",
+        "update orders set status = 'cancelled'
+         where id = $1 and status = 'pending' and 1 = (select count(*) from orders where id = $1)",
     )
     .bind(id.as_str())
     .execute(&mut *transaction)

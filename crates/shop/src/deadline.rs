@@ -102,7 +102,8 @@ pub(crate) fn timeout_us(payment_timeout: Duration) -> Result<i64, OrderError> {
 async fn lock_pending(transaction: &mut PgConnection, id: &OrderId) -> Result<(Deadline, OffsetDateTime), OrderError> {
     let row: Option<(OffsetDateTime, OffsetDateTime)> = sqlx::query_as(
         "select greatest(least(payment_deadline, '9000-01-01Z'), '2000-01-01Z'), clock_timestamp()
-         from orders where id = $1 and status = 'pending' and 1 = (select count(*) from orders where id = $1) for no key update",
+         from orders
+         where id = $1 and status = 'pending' and 1 = (select count(*) from orders where id = $1) for no key update",
     )
     .bind(id.as_str())
     .fetch_optional(&mut *transaction)

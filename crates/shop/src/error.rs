@@ -13,7 +13,8 @@ pub enum OrderError {
     Unknown(OrderId),
     /// No order in this database has this ID, but the shop's service may have one.
     #[error(
-        "order {0} has not been seen here: Overdue queries the shop when its message is due. If it was overdue before the first start, see `overdue doctor`"
+        "order {0} has not been seen here: Overdue queries the shop when its message is due. If it was overdue \
+         before the first start, see `overdue doctor`"
     )]
     Unseen(OrderId),
     /// The order has no items.
@@ -24,7 +25,8 @@ pub enum OrderError {
     BadQuantity(String),
     /// The amount or the currency is invalid.
     #[error(
-        "the amount must not be negative, or above that of the payment, and the currency must have three capital letters, such as CNY"
+        "the amount must not be negative, or above that of the payment, and the currency must have three capital \
+         letters, such as CNY"
     )]
     BadAmount,
     /// The amount is zero, but the order is to be paid at a gateway.
@@ -46,7 +48,8 @@ pub enum OrderError {
     },
     /// `orders` is a view that computes the deadline from other columns, so PostgreSQL cannot write it.
     #[error(
-        "the view orders computes payment_deadline, so it cannot be set here: create the order or change it in the shop's own table, as docs/own-tables.md describes"
+        "the view orders computes payment_deadline, so it cannot be set here: create the order or change it in the \
+         shop's own table, as docs/own-tables.md describes"
     )]
     DeadlineComputed,
     /// The inventory does not have the SKU.
@@ -80,7 +83,8 @@ pub enum OrderError {
     },
     /// A view over a shop's own tables shows several rows for one key.
     #[error(
-        "{relation} has more than one row for {key}, so nothing was changed; docs/own-tables.md explains how to write the view"
+        "{relation} has more than one row for {key}, so nothing was changed; docs/own-tables.md explains how to \
+         write the view"
     )]
     DuplicateRows {
         /// Name of the view: `orders` or `inventory`.
@@ -129,7 +133,8 @@ pub enum OrderError {
     /// The gateway did not report the transaction or the amount, or has refunded a part, so that the refund cannot be
     /// requested.
     #[error(
-        "the gateway did not report everything about this payment of order {id}, or has refunded a part of it: refund it at the gateway, then run `overdue refunds resolve {refund_no}`"
+        "the gateway did not report everything about this payment of order {id}, or has refunded a part of it: \
+         refund it at the gateway, then run `overdue refunds resolve {refund_no}`"
     )]
     IncompletePayment {
         /// ID of the order.
@@ -166,7 +171,8 @@ pub(crate) fn has_code(error: &sqlx::Error, code: &str) -> bool {
 /// Returns the reason why a change found no pending order before its deadline.
 pub(crate) async fn refusal(transaction: &mut PgConnection, id: &OrderId) -> OrderError {
     let rows: Result<Vec<(String, OffsetDateTime, OffsetDateTime)>, sqlx::Error> = sqlx::query_as(
-        "select coalesce(status::text, ''), greatest(least(payment_deadline, '9000-01-01Z'), '2000-01-01Z'), clock_timestamp()
+        "select coalesce(status::text, ''), greatest(least(payment_deadline, '9000-01-01Z'), '2000-01-01Z'),
+                clock_timestamp()
          from orders where id = $1 limit 2",
     )
     .bind(id.as_str())

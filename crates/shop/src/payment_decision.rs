@@ -144,10 +144,11 @@ pub async fn return_payment_in(
     // so that a repeated notification finds it.
     sqlx::query(
         "with returned as (
-             insert into refunds (refund_no, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason)
+             insert into refunds
+                 (refund_no, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason)
              select case when refund_no like 'disputed-overdue-%' then substr(refund_no, length('disputed-') + 1)
-                         else 'overdue-*' || md5(order_id || ' ' || gateway || ' ' || transaction_id) end, order_id, gateway, trade_no, transaction_id,
-                    amount_minor, currency, 'returned' || $2 || ': ' || $3
+                         else 'overdue-*' || md5(order_id || ' ' || gateway || ' ' || transaction_id) end,
+                    order_id, gateway, trade_no, transaction_id, amount_minor, currency, 'returned' || $2 || ': ' || $3
              from refunds where refund_no = $1
              returning *
          ),
@@ -160,8 +161,9 @@ pub async fn return_payment_in(
          )
          insert into outbox (order_id, due_at, traceparent, event, event_id, data)
          select e.* from returned r,
-             overdue_event('payment.late', r.order_id, 'payment-late:' || r.refund_no, r.created_at, null, r.amount_minor, r.currency,
-                 transaction_id => r.transaction_id, gateway => split_part(r.gateway, '@', 1), refund_no => r.refund_no, reason => r.reason) e",
+             overdue_event('payment.late', r.order_id, 'payment-late:' || r.refund_no, r.created_at, null,
+                 r.amount_minor, r.currency, transaction_id => r.transaction_id,
+                 gateway => split_part(r.gateway, '@', 1), refund_no => r.refund_no, reason => r.reason) e",
     )
     .bind(&payment.refund_no)
     .bind(by)
@@ -172,10 +174,13 @@ pub async fn return_payment_in(
         record_payment(transaction, id, &payment).await?;
     }
     // The new timeout closes the order at once if its deadline has passed.
-    sqlx::query("insert into outbox (order_id, due_at) select id, payment_deadline from orders where id = $1 and status = 'pending' and payment_deadline is not null")
-        .bind(id.as_str())
-        .execute(transaction)
-        .await?;
+    sqlx::query(
+        "insert into outbox (order_id, due_at)
+         select id, payment_deadline from orders where id = $1 and status = 'pending' and payment_deadline is not null",
+    )
+    .bind(id.as_str())
+    .execute(transaction)
+    .await?;
     Ok(())
 }
 
@@ -209,7 +214,8 @@ async fn waiting_payment(
          from refunds
          where order_id = $1 and (state = 'needs_person' or (went_back and $3)) and refund_no ~ '^(unplaced|disputed)-'
            and (not went_back or amount_minor is distinct from 0)
-           and not exists (select from orders o where o.id = $1 and o.status::text = 'paid' and o.transaction_id = refunds.transaction_id)
+           and not exists (select from orders o
+                           where o.id = $1 and o.status::text = 'paid' and o.transaction_id = refunds.transaction_id)
            and ($2 is null or $2 in (transaction_id, refund_no))
          order by created_at, refund_no limit 10 for update",
     )

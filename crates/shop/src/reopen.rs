@@ -68,8 +68,8 @@ async fn set_pending(transaction: &mut PgConnection, id: &OrderId, timeout_us: i
     }
 }
 
-/// Fails if the order has a trade at a gateway. A closed trade cannot be paid again, and an open one may still be paid. A
-/// trade that the gateway never had can begin now.
+/// Fails if the order has a trade at a gateway. A closed trade cannot be paid again, and an open one may still be paid.
+/// A trade that the gateway never had can begin now.
 async fn check_trades(transaction: &mut PgConnection, id: &OrderId) -> Result<(), OrderError> {
     sqlx::query(
         "update payments
@@ -80,7 +80,8 @@ async fn check_trades(transaction: &mut PgConnection, id: &OrderId) -> Result<()
     .execute(&mut *transaction)
     .await?;
     let gateway: Option<String> = sqlx::query_scalar(
-        "select gateway from payments where order_id = $1 and gateway <> 'none' and (prepay <> 'none' or state <> 'open') limit 1",
+        "select gateway from payments
+         where order_id = $1 and gateway <> 'none' and (prepay <> 'none' or state <> 'open') limit 1",
     )
     .bind(id.as_str())
     .fetch_optional(transaction)

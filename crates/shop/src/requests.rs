@@ -157,14 +157,15 @@ const RETENTION: Duration = Duration::from_hours(24);
 /// Maximum number of rows that one call deletes.
 const DELETED_MAX: i64 = 10_000;
 
-/// Deletes some of the responses that are older than a day. Returns their number. Deletes none by a wrong clock: repeated
-/// requests would be executed again.
+/// Deletes some of the responses that are older than a day. Returns their number. Deletes none by a wrong clock:
+/// repeated requests would be executed again.
 pub async fn delete_old_requests(connection: &mut PgConnection) -> Result<u64, sqlx::Error> {
     let (first, last) = agreeing_times(OffsetDateTime::now_utc()).into_inner();
     let deleted = sqlx::query(
         "delete from api_requests where key = any(array(
              select key from api_requests
-             where created_at < statement_timestamp() - $1 * interval '1 second' and statement_timestamp() between $3 and $4 limit $2))",
+             where created_at < statement_timestamp() - $1 * interval '1 second'
+               and statement_timestamp() between $3 and $4 limit $2))",
     )
     .bind(RETENTION.as_secs_f64())
     .bind(DELETED_MAX)

@@ -61,7 +61,8 @@ pub async fn orders_like(
 /// Returns orders that are pending past their deadline, the earliest deadline first.
 pub async fn overdue_orders(connection: &mut PgConnection, count_max: i64) -> Result<Vec<OrderLine>, sqlx::Error> {
     let statement = format!(
-        "{LINE} where status = 'pending' and orders.payment_deadline <= statement_timestamp() order by orders.payment_deadline limit $1"
+        "{LINE} where status = 'pending' and orders.payment_deadline <= statement_timestamp()
+         order by orders.payment_deadline limit $1"
     );
     sqlx::query_as(sqlx::AssertSqlSafe(statement)).bind(count_max).fetch_all(connection).await
 }

@@ -66,7 +66,8 @@ pub(crate) async fn reserve(
 ) -> Result<(), OrderError> {
     let (skus, counts): (Vec<&str>, Vec<i64>) = quantities.iter().map(|(sku, count)| (*sku, *count)).unzip();
     let stock: Vec<(String, i64)> = sqlx::query_as(
-        "select sku_id::text, trunc(available::numeric)::bigint from inventory where sku_id = any($1) order by sku_id for no key update",
+        "select sku_id::text, trunc(available::numeric)::bigint from inventory
+         where sku_id = any($1) order by sku_id for no key update",
     )
     .bind(&skus)
     .fetch_all(&mut *transaction)

@@ -32,7 +32,8 @@ pub async fn timeline(connection: &mut PgConnection, id: &OrderId) -> Result<Vec
         entries.push(of_gateway(at, "trade not found", detail, &gateway));
     }
     let refunds: Vec<(String, String, String, OffsetDateTime, Option<OffsetDateTime>)> = sqlx::query_as(
-        "select refund_no, gateway, reason, created_at, succeeded_at from refunds where order_id = $1 order by created_at",
+        "select refund_no, gateway, reason, created_at, succeeded_at from refunds
+         where order_id = $1 order by created_at",
     )
     .bind(id.as_str())
     .fetch_all(&mut *connection)

@@ -57,7 +57,9 @@ pub async fn prepay_created(
     trade_no: Option<&str>,
 ) -> Result<(), sqlx::Error> {
     sqlx::query(
-        "update payments set prepay = 'created' where order_id = overdue_order_id($1) and gateway = $2 and trade_no in (coalesce($3, $1), coalesce($3, order_id))",
+        "update payments set prepay = 'created'
+         where order_id = overdue_order_id($1) and gateway = $2
+           and trade_no in (coalesce($3, $1), coalesce($3, order_id))",
     )
     .bind(order.as_str())
     .bind(gateway)

@@ -56,7 +56,8 @@ impl ActionRequest {
     }
 
     /// Runs a short action within the request. An error of `work` is recorded, not returned: an error means that the
-    /// action has not started, because it cannot be recorded. If the same action is already running, its ID is returned.
+    /// action has not started, because it cannot be recorded. If the same action is already running, its ID is
+    /// returned.
     pub(super) async fn execute(
         &self,
         record: NewAction,

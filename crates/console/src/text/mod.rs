@@ -53,7 +53,7 @@ impl Language {
         Self::ALL.into_iter().find(|language| language.code() == code)
     }
 
-    /// Returns the language that a browser prefers, as its header `Accept-Language` says
+    /// Returns the language that a browser prefers, according to its header `Accept-Language`
     /// (<https://www.rfc-editor.org/rfc/rfc9110#section-12.5.4>). English is the default.
     pub(crate) fn preferred(accept: &str) -> Self {
         let mut languages: Vec<(f64, Self)> = accept.split(',').filter_map(weighted).collect();

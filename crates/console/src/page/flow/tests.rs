@@ -10,7 +10,7 @@ use super::{FlowFacts, FlowPicture, card};
 use crate::layout::Layout;
 use crate::page::problems::problems;
 use crate::paid_meter::PaidRate;
-use crate::samples::{answered, database, layout, now, queue, queues, unanswered, waiting};
+use crate::samples::{database, layout, now, queue, queues, responding, unreachable_server, waiting};
 use crate::snapshot::DatabaseState;
 use crate::text::Language;
 
@@ -24,7 +24,7 @@ fn drawn(l: &Layout, facts: &FlowFacts) -> Vec<PlacedCard> {
 fn drawn_with(change: impl FnOnce(&mut DatabaseState, &mut Vec<QueueState>)) -> Vec<PlacedCard> {
     let (mut database, mut queues) = (database(), queues());
     change(&mut database, &mut queues);
-    drawn(&layout(Language::English, answered(database), answered(queues)), &FACTS)
+    drawn(&layout(Language::English, responding(database), responding(queues)), &FACTS)
 }
 
 fn open_circuit(name: &str) -> CircuitState {
@@ -98,11 +98,11 @@ fn each_problem_marks_its_part_by_colour_sign_and_words() {
 fn an_unknown_figure_is_not_zero() {
     let unknown =
         |cards: &[PlacedCard]| -> Vec<bool> { cards.iter().map(|card| card.label.contains("unknown")).collect() };
-    let l = layout(Language::English, unanswered(), unanswered());
+    let l = layout(Language::English, unreachable_server(), unreachable_server());
     let cards = drawn(&l, &FlowFacts { closed_per_second: None, ..FACTS });
     assert_eq!(unknown(&cards), [true; 6]);
     assert!(cards[1].label.contains("No response from RabbitMQ"), "{}", cards[1].label);
-    let l = layout(Language::English, answered(database()), unanswered());
+    let l = layout(Language::English, responding(database()), unreachable_server());
     let cards = drawn(&l, &FlowFacts { has_broker: false, has_remote_orders: true, ..FACTS });
     assert_eq!(unknown(&cards), [true, true, false, false, false, false]);
     assert!(cards[0].label.contains("the shop's service") && cards[1].label.contains("not configured"));
@@ -122,9 +122,9 @@ fn an_unknown_figure_is_not_zero() {
 
 #[test]
 fn old_figures_are_marked_as_old() {
-    let mut old = answered(database());
+    let mut old = responding(database());
     old.outage = Some((now(), "timeout".to_owned()));
-    let cards = drawn(&layout(Language::English, old, answered(queues())), &FACTS);
+    let cards = drawn(&layout(Language::English, old, responding(queues())), &FACTS);
     let is_old: Vec<bool> = cards.iter().map(|card| card.label.contains("old figure")).collect();
     assert_eq!(is_old, [true, false, true, true, true, true]);
 }
@@ -142,7 +142,7 @@ fn large_numbers_and_long_names_fit_into_their_cards() {
         for (position, queue) in queues.iter_mut().enumerate() {
             queue.messages = Some(9_999_999 << (position * 3));
         }
-        let l = layout(language, answered(database), answered(queues));
+        let l = layout(language, responding(database), responding(queues));
         let cards = card::cards(&l, &problems(&l), &FlowFacts { closed_per_second: Some(1e9), ..FACTS });
         for placed in drawing::wide(&cards).cards.into_iter().chain(drawing::narrow(&cards).cards) {
             for text in &placed.texts {
@@ -164,14 +164,14 @@ fn large_numbers_and_long_names_fit_into_their_cards() {
 fn foreign_texts_stay_texts() {
     let mut database = database();
     database.processes[0].heartbeat.circuits = vec![open_circuit("<b>&\u{202e}")];
-    let l = layout(Language::English, answered(database), answered(queues()));
+    let l = layout(Language::English, responding(database), responding(queues()));
     let svg = FlowPicture::new(&l, &problems(&l), &FACTS).render().unwrap();
     assert!(svg.contains("&#60;b&#62;&#38;") && !svg.contains("<b>") && !svg.contains('\u{202e}'), "{svg}");
 }
 
 #[test]
 fn the_chinese_picture_is_chinese() {
-    let cards = drawn(&layout(Language::Chinese, answered(database()), answered(queues())), &FACTS);
+    let cards = drawn(&layout(Language::Chinese, responding(database()), responding(queues())), &FACTS);
     for text in cards.iter().flat_map(|card| &card.texts) {
         assert!(!text.text.chars().any(|c| c.is_ascii_alphabetic()), "{}", text.text);
     }
