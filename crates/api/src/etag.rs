@@ -1,13 +1,11 @@
-//! Entity tags, so that a client does not receive the same response again.
+//! Headers for caches: entity tags, so that a client does not receive the same response again, and `Cache-Control`.
 
 use axum::response::{IntoResponse, Response};
 use data_encoding::HEXLOWER;
 use http::header::{CACHE_CONTROL, CONTENT_TYPE, ETAG, IF_MATCH, IF_NONE_MATCH};
-use http::{HeaderMap, StatusCode};
+use http::{HeaderMap, HeaderName, StatusCode};
 use serde::Serialize;
 use sha2::{Digest, Sha256};
-
-use crate::input::header_list;
 
 /// Number of bytes of the digest that are enough to distinguish two states of an order.
 const TAG_BYTES: usize = 16;
@@ -48,6 +46,18 @@ pub(crate) fn fails_if_match(request: &HeaderMap, tag: Option<&str>) -> bool {
 pub(crate) fn matches_if_none_match(request: &HeaderMap, tag: &str) -> bool {
     header_list(request, IF_NONE_MATCH)
         .any(|listed| listed == "*" || listed.strip_prefix("W/").unwrap_or(listed) == tag)
+}
+
+/// Returns true if the client requests the current state, and nothing older
+/// (<https://www.rfc-editor.org/rfc/rfc9111#section-5.2.1.4>).
+pub(crate) fn requires_current_state(headers: &HeaderMap) -> bool {
+    header_list(headers, CACHE_CONTROL).any(|directive| directive.eq_ignore_ascii_case("no-cache"))
+}
+
+/// Returns the elements of a header whose values are separated by commas.
+fn header_list(headers: &HeaderMap, name: HeaderName) -> impl Iterator<Item = &str> {
+    let values = headers.get_all(name).into_iter().filter_map(|value| value.to_str().ok());
+    values.flat_map(|value| value.split(',')).map(str::trim)
 }
 
 #[cfg(test)]

@@ -6,7 +6,6 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use http::header::CONTENT_TYPE;
 use http::request::Parts;
-use http::{HeaderMap, HeaderName};
 use hyper::body::Body as _;
 use order::{Operator, OrderId, TimerId};
 use serde::de::DeserializeOwned;
@@ -97,12 +96,6 @@ pub(crate) async fn require_json(request: Request, next: Next) -> Response {
     }
     let detail = "send the body as JSON, with the header Content-Type: application/json";
     Problem::new(ProblemKind::UnsupportedMediaType, detail).into_response()
-}
-
-/// Returns the elements of a header whose values are separated by commas.
-pub(crate) fn header_list(headers: &HeaderMap, name: HeaderName) -> impl Iterator<Item = &str> {
-    let values = headers.get_all(name).into_iter().filter_map(|value| value.to_str().ok());
-    values.flat_map(|value| value.split(',')).map(str::trim)
 }
 
 /// Checks the operator of a request. Role and name must be given together, or not at all.

@@ -2,11 +2,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use database::SqlxPool;
-use http::HeaderMap;
-use http::header::CACHE_CONTROL;
 use shop::{OrderError, PgConnection};
-
-use crate::input::header_list;
 
 /// Read replica of the database, for requests that only read. It may lag behind, so decisions never depend on it.
 pub struct Replica {
@@ -60,10 +56,4 @@ impl Replica {
         *self.paused_until.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now() + PAUSE);
         None
     }
-}
-
-/// Returns true if the client requests the current state, and nothing older
-/// (<https://www.rfc-editor.org/rfc/rfc9111#section-5.2.1.4>).
-pub(crate) fn requires_current_state(headers: &HeaderMap) -> bool {
-    header_list(headers, CACHE_CONTROL).any(|directive| directive.eq_ignore_ascii_case("no-cache"))
 }

@@ -9,9 +9,10 @@ use store::{Mode, WATCHING};
 use trace::Throttle;
 use worker::{Gateways, Notifications, PassiveClose, SharedTimers};
 
+use crate::etag::requires_current_state;
 use crate::health::Readiness;
 use crate::metrics::Metrics;
-use crate::replica::{Replica, requires_current_state};
+use crate::replica::Replica;
 use crate::token::Token;
 use crate::{Problem, ProblemKind};
 
