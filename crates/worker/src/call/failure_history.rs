@@ -9,6 +9,7 @@ use futures_util::future::BoxFuture;
 use moka::sync::Cache;
 use order::OrderId;
 use store::{ServerTime, StoreError};
+use trace::Throttle;
 
 use super::retry_until::{Interrupted, RetryUntil};
 
@@ -25,11 +26,13 @@ pub(crate) struct FailureHistory<I = OrderId> {
     state: Arc<Mutex<State<I>>>,
     /// Orders that failed while no other order succeeded.
     failures: Cache<I, OrderFailures>,
+    pub(crate) warnings: Throttle,
 }
 
 #[derive(Debug)]
 struct State<I> {
-    succeeded_at: Option<Instant>,
+    /// Number of calls that have succeeded. It shows whether a success came before or after a failure.
+    successes: u64,
     /// Orders that failed after the last success, at most [`STORE_FAULT_ORDERS`].
     failed_since: HashSet<I>,
     problem: Option<Problem>,
@@ -37,16 +40,18 @@ struct State<I> {
     is_holding_back: bool,
 }
 
-/// Start of a call, and the last success before it.
+/// Successes before a call began. Later ones prove nothing about its failure, whose cause may have gone since.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct CallStart {
-    at: Instant,
-    succeeded_before: Option<Instant>,
+    successes: u64,
+    /// True if other orders of the same batch had succeeded.
+    pub(crate) after_successes: bool,
 }
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct OrderFailures {
-    first_at: Instant,
+    /// Number of successes before the first failure.
+    successes: u64,
     count: u32,
 }
 
@@ -61,14 +66,11 @@ pub(crate) struct Problem {
 /// Cause of a failing call about an order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Fault {
-    /// The order, because others succeed.
+    /// The order, which uses up an attempt or is parked.
     Order,
-    /// Probably the order, because it has failed repeatedly, few others have failed, and none has succeeded since.
-    ProbablyOrder,
-    /// Unknown, because too few orders have failed.
-    Unknown,
-    /// The order store, because every order fails.
-    Store,
+    /// The order store, until other orders show the opposite. The order is tried again after this delay, without using
+    /// an attempt.
+    Store(Duration),
 }
 
 /// Number of orders that must fail, with no success between them, before the order store is at fault. Until then, orders
@@ -76,8 +78,15 @@ pub(crate) enum Fault {
 /// find.
 pub(crate) const STORE_FAULT_ORDERS: usize = 8;
 
-/// Number of failures after which an order is probably at fault, provided that few others have failed.
+/// Number of refusals after which an order is at fault although no other has succeeded, provided that few others have
+/// failed. Otherwise a bad order would never be parked while it is the only one that is due.
 const ORDER_FAULT_FAILURES: u32 = 3;
+
+/// Delay of an order after its first failures.
+pub(crate) const FIRST_FAULT_DELAY: Duration = Duration::from_secs(1);
+
+/// Delay of an order after further failures, and while every order fails.
+pub(crate) const STORE_FAULT_DELAY: Duration = Duration::from_secs(15);
 
 /// Limits of the memory of failed orders.
 const FAILED_ORDERS_MAX: u64 = 100_000;
@@ -91,14 +100,14 @@ const PAUSE: Duration = Duration::from_secs(1);
 
 impl<I> Default for State<I> {
     fn default() -> Self {
-        Self { succeeded_at: None, failed_since: HashSet::new(), problem: None, is_holding_back: false }
+        Self { successes: 0, failed_since: HashSet::new(), problem: None, is_holding_back: false }
     }
 }
 
 impl<I: Eq + Hash + Send + Sync + 'static> Default for FailureHistory<I> {
     fn default() -> Self {
         let failures = Cache::builder().max_capacity(FAILED_ORDERS_MAX).time_to_live(FAILED_ORDERS_KEPT_FOR).build();
-        Self { state: Arc::default(), failures }
+        Self { state: Arc::default(), failures, warnings: Throttle::default() }
     }
 }
 
@@ -113,10 +122,9 @@ impl<I: Clone + Eq + Hash + Send + Sync + 'static> FailureHistory<I> {
         self.state().problem.clone().filter(|problem| problem.last_seen_at.elapsed() < PROBLEM_KEPT_FOR)
     }
 
-    /// Starts a call. The start is needed to judge a failure, because successes of others count only if the call began
-    /// after them.
-    pub(crate) fn start_call(&self) -> CallStart {
-        CallStart { at: Instant::now(), succeeded_before: self.state().succeeded_at }
+    /// Starts a call. `after_successes` is true if other orders of its batch have succeeded.
+    pub(crate) fn start_call(&self, after_successes: bool) -> CallStart {
+        CallStart { successes: self.state().successes, after_successes }
     }
 
     /// Records that a call succeeded for at least one order, which ends the current problem.
@@ -125,7 +133,7 @@ impl<I: Clone + Eq + Hash + Send + Sync + 'static> FailureHistory<I> {
         if state.is_holding_back {
             tracing::info!("orders or timers that were held back succeed again");
         }
-        *state = State { succeeded_at: Some(Instant::now()), ..State::default() };
+        *state = State { successes: state.successes + 1, ..State::default() };
     }
 
     /// Waits until the server takes calls, and logs `problem` meanwhile. Returns the server's time if the server is
@@ -140,20 +148,14 @@ impl<I: Clone + Eq + Hash + Send + Sync + 'static> FailureHistory<I> {
         let ready = || async {
             let ready = server.ready().await;
             match &ready {
-                Ok(_) => self.record_ready(),
+                // A readiness check does not show that orders which are held back would succeed.
+                Ok(_) if self.state().is_holding_back => {}
+                Ok(_) => self.state().problem = None,
                 Err(error) => self.record_problem(&error.to_string()),
             }
             ready
         };
         retry_until.retry(problem, is_answer, ready).await.map(Result::ok)
-    }
-
-    /// Ends the current problem, unless orders are held back: a readiness check does not show that orders succeed.
-    fn record_ready(&self) {
-        let mut state = self.state();
-        if !state.is_holding_back {
-            state.problem = None;
-        }
     }
 
     pub(crate) fn record_problem(&self, text: &str) {
@@ -169,46 +171,35 @@ impl<I: Clone + Eq + Hash + Send + Sync + 'static> FailureHistory<I> {
         self.state().is_holding_back = true;
     }
 
-    /// Decides who is at fault for the failures of these orders, each with the start of its last call.
-    /// `others_succeeded` is true if other orders of the same batch succeeded before that.
-    pub(crate) fn judge(&self, failed: &[(&I, CallStart)], others_succeeded: bool) -> Vec<Fault> {
-        if others_succeeded {
-            failed.iter().for_each(|(id, _)| self.forget_failures(id));
-            return vec![Fault::Order; failed.len()];
-        }
-        let (succeeded_at, all_fail) = {
-            let mut state = self.state();
-            let room = STORE_FAULT_ORDERS - state.failed_since.len().min(STORE_FAULT_ORDERS);
-            let ids = failed.iter().map(|(id, _)| *id);
-            let others: Vec<I> = ids.filter(|id| !state.failed_since.contains(*id)).take(room).cloned().collect();
-            state.failed_since.extend(others);
-            (state.succeeded_at, state.failed_since.len() >= STORE_FAULT_ORDERS)
-        };
-        let faults = failed.iter().map(|(id, start)| {
-            let OrderFailures { first_at, count } = self.record_failure(id);
-            let others_succeeded_between = start.succeeded_before.is_some_and(|at| at > first_at);
-            // After a success since the call began, the cause of the failure may be gone.
-            let is_outdated = succeeded_at.is_some_and(|at| at > start.at);
-            if others_succeeded_between {
-                self.forget_failures(id);
-                Fault::Order
-            } else if !all_fail && !is_outdated && count >= ORDER_FAULT_FAILURES {
-                Fault::ProbablyOrder
-            } else if all_fail {
-                Fault::Store
-            } else {
-                Fault::Unknown
-            }
-        });
-        faults.collect()
+    /// Returns true if so many orders have failed since the last success that the order store must be at fault.
+    pub(crate) fn is_every_order_failing(&self) -> bool {
+        self.state().failed_since.len() >= STORE_FAULT_ORDERS
     }
 
-    /// Counts a failure of an order while no other order succeeded.
+    /// Decides who is at fault for a failed call about this order. `is_refusal` is false if the order store was only
+    /// slow or busy, which an outage explains however often it happens.
+    pub(crate) fn judge(&self, id: &I, start: CallStart, is_refusal: bool) -> Fault {
+        let OrderFailures { successes, count } = self.record_failure(id);
+        let is_repeated = count >= ORDER_FAULT_FAILURES;
+        let others_succeeded = start.after_successes || start.successes > successes;
+        let mut state = self.state();
+        if !start.after_successes && state.failed_since.len() < STORE_FAULT_ORDERS {
+            state.failed_since.insert(id.clone());
+        }
+        let all_fail = state.failed_since.len() >= STORE_FAULT_ORDERS;
+        let fails_alone = is_refusal && is_repeated && !all_fail && start.successes == state.successes;
+        if others_succeeded || fails_alone {
+            self.forget_failures(id);
+            return Fault::Order;
+        }
+        Fault::Store(if all_fail || is_repeated { STORE_FAULT_DELAY } else { FIRST_FAULT_DELAY })
+    }
+
+    /// Counts a failure of an order. If it fails again after another order has succeeded, it is at fault.
     pub(crate) fn record_failure(&self, id: &I) -> OrderFailures {
-        let failures = match self.failures.get(id) {
-            Some(OrderFailures { first_at, count }) => OrderFailures { first_at, count: count + 1 },
-            None => OrderFailures { first_at: Instant::now(), count: 1 },
-        };
+        let mut failures =
+            self.failures.get(id).unwrap_or(OrderFailures { successes: self.state().successes, count: 0 });
+        failures.count += 1;
         self.failures.insert(id.clone(), failures);
         failures
     }
@@ -230,51 +221,60 @@ mod tests {
         (0..count).map(|number| OrderId::new(&format!("{prefix}-{number}")).unwrap()).collect()
     }
 
+    const SOON: Fault = Fault::Store(FIRST_FAULT_DELAY);
+    const LATER: Fault = Fault::Store(STORE_FAULT_DELAY);
+
     fn judge(history: &FailureHistory, ids: &[OrderId], others_succeeded: bool) -> Vec<Fault> {
-        judge_call(history, history.start_call(), ids, others_succeeded)
+        judge_call(history, history.start_call(others_succeeded), ids)
     }
 
-    fn judge_call(history: &FailureHistory, start: CallStart, ids: &[OrderId], others_succeeded: bool) -> Vec<Fault> {
-        history.judge(&ids.iter().map(|id| (id, start)).collect::<Vec<_>>(), others_succeeded)
+    fn judge_call(history: &FailureHistory, start: CallStart, ids: &[OrderId]) -> Vec<Fault> {
+        ids.iter().map(|id| history.judge(id, start, true)).collect()
     }
 
     #[test]
     fn an_order_is_at_fault_if_others_succeed_at_the_same_time() {
         let history: FailureHistory = FailureHistory::default();
         let many = ids("o", 20);
-        assert!(judge(&history, &many, true).iter().all(|fault| *fault == Fault::Order));
-        assert_eq!(judge(&history, &many[..1], false), [Fault::Unknown], "one alone may be either");
-        assert_eq!(judge(&history, &many[..1], false), [Fault::Unknown]);
-        assert_eq!(judge(&history, &many[..1], false), [Fault::ProbablyOrder], "it alone has failed repeatedly");
+        assert_eq!(judge(&history, &many, true), [Fault::Order; 20]);
+        assert_eq!(judge(&history, &many[..1], false), [SOON], "one alone may be either");
         history.record_success();
         assert_eq!(judge(&history, &many[..1], false), [Fault::Order], "another order has succeeded");
     }
 
     #[test]
-    fn the_book_is_at_fault_while_every_order_fails() {
+    fn an_order_that_fails_repeatedly_alone_is_at_fault_only_if_it_is_refused() {
+        let history: FailureHistory = FailureHistory::default();
+        let both = ids("o", 2);
+        let thrice = |id, is_refusal| [(); 3].map(|()| history.judge(id, history.start_call(false), is_refusal));
+        assert_eq!(thrice(&both[0], true), [SOON, SOON, Fault::Order]);
+        assert_eq!(thrice(&both[1], false), [SOON, SOON, LATER]);
+    }
+
+    #[test]
+    fn the_store_is_at_fault_while_every_order_fails() {
         let history: FailureHistory = FailureHistory::default();
         let many = ids("o", 20);
-        assert!(judge(&history, &many, false).iter().all(|fault| *fault == Fault::Store));
-        assert!(judge(&history, &many, false).iter().all(|fault| *fault == Fault::Store), "still");
+        assert!(!judge(&history, &many, false).contains(&Fault::Order));
+        for _ in 0..ORDER_FAULT_FAILURES {
+            assert_eq!(judge(&history, &many, false), [LATER; 20], "still");
+        }
         history.record_success();
-        assert!(
-            judge(&history, &many, false).iter().all(|fault| *fault == Fault::Order),
-            "another order has succeeded since"
-        );
-        assert!(judge(&history, &ids("n", 20), false).iter().all(|fault| *fault == Fault::Store), "a new problem");
+        assert_eq!(judge(&history, &many, false), [Fault::Order; 20], "another order has succeeded since");
+        assert_eq!(judge(&history, &ids("n", 20), false), [LATER; 20], "a new problem");
     }
 
     #[test]
     fn a_call_that_began_before_others_succeeded_blames_no_order() {
         let history: FailureHistory = FailureHistory::default();
         let many = ids("o", 20);
-        assert!(judge(&history, &many, false).iter().all(|fault| *fault == Fault::Store));
+        assert!(!judge(&history, &many, false).contains(&Fault::Order));
         // The problem is solved while the last calls are in flight.
         let few = &many[..3];
         judge(&history, few, false);
-        let start = history.start_call();
+        let start = history.start_call(false);
         history.record_success();
-        assert_eq!(judge_call(&history, start, few, false), [Fault::Unknown; 3]);
+        assert_eq!(judge_call(&history, start, few), [LATER; 3]);
         assert_eq!(judge(&history, few, false), [Fault::Order; 3], "they fail although others succeed");
     }
 
@@ -282,8 +282,9 @@ mod tests {
     fn orders_that_fail_one_by_one_are_counted_together() {
         let history: FailureHistory = FailureHistory::default();
         let faults: Vec<Fault> = ids("o", 9).chunks(1).flat_map(|one| judge(&history, one, false)).collect();
-        assert_eq!(faults[..STORE_FAULT_ORDERS - 1], [Fault::Unknown; STORE_FAULT_ORDERS - 1]);
-        assert_eq!(faults[STORE_FAULT_ORDERS - 1..], [Fault::Store; 2]);
+        assert_eq!(faults[..STORE_FAULT_ORDERS - 1], [SOON; STORE_FAULT_ORDERS - 1]);
+        assert_eq!(faults[STORE_FAULT_ORDERS - 1..], [LATER; 2]);
+        assert!(history.is_every_order_failing());
     }
 
     #[test]

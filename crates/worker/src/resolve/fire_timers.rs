@@ -16,6 +16,7 @@ use super::batch_progress::BatchProgress;
 use super::handler::{Context, Handler};
 use super::shared_timers::SharedTimers;
 use super::unknown_orders::UnknownOrders;
+use crate::call::isolate_failures::FailureIsolator;
 use crate::call::retry_until::{Interrupted, RetryUntil};
 use crate::outcome::{BatchOutcome, Outcome};
 
@@ -74,14 +75,14 @@ impl SharedTimers {
                 break;
             }
             let open = std::mem::take(&mut batch.open);
-            let loads = self.isolator(&self.loads, retry_until, "timers cannot be looked up");
-            let loaded = loads.call(&open, batch.settled.time, |part| self.timers.load(part).boxed()).await?;
+            let loads = FailureIsolator::new(self, &self.loads, retry_until, "timers cannot be looked up");
+            let loaded = loads.call(&open, |id| id, batch.settled.time, |part| self.timers.load(part).boxed()).await?;
             batch.settled.time = loaded.time;
             let now = loaded.time.now();
             let requests = self.decide(loaded, now, &mut batch);
-            let writes = self.isolator(&self.writes, retry_until, "timers cannot be fired");
-            let fired =
-                writes.call(&requests, batch.settled.time, |part| self.timers.fire(part, trace).boxed()).await?;
+            let writes = FailureIsolator::new(self, &self.writes, retry_until, "timers cannot be fired");
+            let fire = |part| self.timers.fire(part, trace).boxed();
+            let fired = writes.call(&requests, |request| &request.id, batch.settled.time, fire).await?;
             for (id, reply) in fired.items {
                 if let ItemReply::Done(FiredTimer { lateness }) = &reply {
                     self.metrics.record_firing(id.kind(), *lateness);

@@ -18,8 +18,8 @@ use super::order_source::OrderSource;
 use super::plan::{Plan, PlanRules};
 use super::shared_store::SharedStore;
 use super::unknown_orders::UnknownOrders;
-use crate::call::failure_history::{CallStart, FailureHistory, Fault};
-use crate::call::isolate_failures::{FailureIsolator, STORE_FAULT_DELAY, UNKNOWN_FAULT_DELAY, is_about_orders};
+use crate::call::failure_history::Fault;
+use crate::call::isolate_failures::{FailureIsolator, is_about_orders};
 use crate::call::retry_until::{Interrupted, RetryUntil};
 use crate::gateway::gateways::Gateways;
 use crate::metrics::WorkerMetrics;
@@ -86,16 +86,16 @@ impl Resolver {
         context: &Context,
     ) -> Result<BatchOutcome, Interrupted> {
         let retry_until = &context.retry_until;
-        let start = self.store.writes.start_call();
+        let start = self.store.writes.start_call(false);
         let mut progress = OrderProgress::new(due, &self.gateways, context.gateway_time_max, start);
         if self.skips_load_until().is_some_and(|until| Instant::now() < until) {
             self.close_due(&mut progress, context).await?;
         }
         while self.start_round(&mut progress, retry_until).await? {
             let ids = std::mem::take(&mut progress.batch.open);
-            let loads = self.isolator(&self.store.loads, retry_until, "orders cannot be loaded");
+            let loads = FailureIsolator::new(&self.store, &self.store.loads, retry_until, "orders cannot be loaded");
             let last_time = progress.batch.settled.time;
-            let loaded = loads.call(&ids, last_time, |part| self.store.store.load(part, None)).await?;
+            let loaded = loads.call(&ids, |id| id, last_time, |part| self.store.store.load(part, None)).await?;
             (progress.batch.settled.time, progress.batch.settled.is_time_exact) = (loaded.time, true);
             let mut plan = self.rules.plan(&progress.due_orders(&loaded), &progress.answers, loaded.time.now());
             for (id, queries) in plan.queries.drain(..) {
@@ -123,8 +123,9 @@ impl Resolver {
     async fn close_due(&self, progress: &mut OrderProgress<'_>, context: &Context) -> Result<(), Interrupted> {
         let (by, trace, time) = (&context.by, context.trace.as_ref(), progress.batch.settled.time);
         let ids = std::mem::take(&mut progress.batch.open);
-        let closes = self.isolator(&self.store.writes, &context.retry_until, "orders cannot be closed");
-        let closed = closes.call(&ids, time, |part| self.store.store.close_due(part, by, trace)).await?;
+        let closes =
+            FailureIsolator::new(&self.store, &self.store.writes, &context.retry_until, "orders cannot be closed");
+        let closed = closes.call(&ids, |id| id, time, |part| self.store.store.close_due(part, by, trace)).await?;
         if closed.items.values().any(|item| matches!(item, ItemReply::Done(_))) {
             (progress.batch.settled.time, progress.batch.settled.is_time_exact) = (closed.time, false);
             self.take_closes(closed, progress);
@@ -173,11 +174,11 @@ impl Resolver {
             let has_successes = outcomes.any(|outcome| matches!(outcome, Outcome::Closed | Outcome::Paid));
             // If the first orders were settled in the last round, the others get one more: their obstacle may have
             // gone, too.
-            if progress.round > ROUNDS_MAX && has_successes == progress.after_successes {
+            if progress.round > ROUNDS_MAX && has_successes == progress.start.after_successes {
                 self.give_up(progress);
                 continue;
             }
-            (progress.start, progress.after_successes) = (self.store.writes.start_call(), has_successes);
+            progress.start = self.store.writes.start_call(has_successes);
             if progress.round > 2 {
                 // One change between load and close is a race. Several mean that a trigger or a policy keeps the order
                 // as it is.
@@ -192,23 +193,18 @@ impl Resolver {
     /// Ends the orders that stay pending although the order store accepts their close.
     fn give_up(&self, progress: &mut OrderProgress<'_>) {
         let now = progress.batch.settled.time.now();
-        let open = std::mem::take(&mut progress.batch.open);
-        let failed: Vec<(&OrderId, CallStart)> = open.iter().map(|id| (id, progress.start)).collect();
-        let faults = self.store.writes.judge(&failed, progress.after_successes);
-        let detail = format!("{ROUNDS_MAX} attempts to close it changed nothing");
-        if faults.contains(&Fault::Store) {
-            self.store.writes.hold_back(&format!("all orders stay unchanged: {detail}"));
-        }
-        for (id, fault) in open.into_iter().zip(faults) {
-            let outcome = match fault {
-                Fault::Store | Fault::Unknown => {
-                    let delay = if fault == Fault::Store { STORE_FAULT_DELAY } else { UNKNOWN_FAULT_DELAY };
-                    let attempts = progress.batch.attempts(&id).clone();
-                    Outcome::ReloadLater { attempts, when: RetryTime::at(now + delay) }
-                }
-                Fault::Order | Fault::ProbablyOrder => {
-                    self.store.writes.forget_failures(&id);
-                    Outcome::Parked { reason: ParkReason::NotClosed, detail: detail.clone() }
+        let (history, detail) = (&self.store.writes, format!("{ROUNDS_MAX} attempts to close it changed nothing"));
+        for id in std::mem::take(&mut progress.batch.open) {
+            let outcome = match history.judge(&id, progress.start, true) {
+                Fault::Order => Outcome::Parked { reason: ParkReason::NotClosed, detail: detail.clone() },
+                Fault::Store(delay) => {
+                    if history.is_every_order_failing() {
+                        history.hold_back(&format!("all orders stay unchanged: {detail}"));
+                    }
+                    Outcome::ReloadLater {
+                        attempts: progress.batch.attempts(&id).clone(),
+                        when: RetryTime::at(now + delay),
+                    }
                 }
             };
             progress.batch.end(id, outcome);
@@ -248,10 +244,11 @@ impl Resolver {
     async fn write(&self, plan: &Plan, progress: &mut OrderProgress<'_>, context: &Context) -> Result<(), Interrupted> {
         let (by, trace, retry_until) = (&context.by, context.trace.as_ref(), &context.retry_until);
         let (store, time) = (&self.store.store, progress.batch.settled.time);
-        let closes = self.isolator(&self.store.writes, retry_until, "orders cannot be closed");
-        let closed = closes.call(&plan.close, time, |part| store.settle(part, by, trace)).await?;
-        let payments = self.isolator(&self.store.writes, retry_until, "payments cannot be recorded");
-        let paid = payments.call(&plan.pay, time, |part| store.pay(part, by, trace)).await?;
+        let closes = FailureIsolator::new(&self.store, &self.store.writes, retry_until, "orders cannot be closed");
+        let closed = closes.call(&plan.close, |close| &close.id, time, |part| store.settle(part, by, trace)).await?;
+        let payments =
+            FailureIsolator::new(&self.store, &self.store.writes, retry_until, "payments cannot be recorded");
+        let paid = payments.call(&plan.pay, |payment| &payment.id, time, |part| store.pay(part, by, trace)).await?;
         self.take_closes(Reply { time, ..closed }, progress);
         let now = time.now();
         for (id, reply) in paid.items {
@@ -269,15 +266,6 @@ impl Resolver {
             }
             progress.batch.take_reply(id, reply, now, |_| Some(Outcome::Closed));
         }
-    }
-
-    fn isolator<'a>(
-        &'a self,
-        history: &'a FailureHistory,
-        retry_until: &'a RetryUntil,
-        problem: &'static str,
-    ) -> FailureIsolator<'a, OrderId> {
-        FailureIsolator { server: &self.store, warnings: &self.store.warnings, history, retry_until, problem }
     }
 
     fn count_close(&self, id: &OrderId, closed: &ClosedOrder) {

@@ -4,7 +4,6 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use order::Receipt;
 use store::{OrderStore, Payment, ServerTime, StoreError, UnmatchedPayment};
-use trace::Throttle;
 
 use crate::call::failure_history::{FailureHistory, Problem, ReadinessCheck};
 use crate::call::isolate_failures::is_about_orders;
@@ -17,19 +16,13 @@ pub struct SharedStore {
     pub(crate) store: Arc<dyn OrderStore>,
     pub(crate) loads: FailureHistory,
     pub(crate) writes: FailureHistory,
-    pub(crate) warnings: Throttle,
 }
 
 impl SharedStore {
     /// Returns a shared store without a history.
     #[must_use]
     pub fn new(store: Arc<dyn OrderStore>) -> Self {
-        Self {
-            store,
-            loads: FailureHistory::default(),
-            writes: FailureHistory::default(),
-            warnings: Throttle::default(),
-        }
+        Self { store, loads: FailureHistory::default(), writes: FailureHistory::default() }
     }
 
     /// Returns a copy that shares the history, but makes its calls through `store`, which has connections of its own.

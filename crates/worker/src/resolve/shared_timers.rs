@@ -9,7 +9,7 @@ use store::{Reply, ServerTime, StoreError, TimerCommand, Timers};
 use time::OffsetDateTime;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
-use trace::{Throttle, TraceParent};
+use trace::TraceParent;
 
 use crate::call::failure_history::{FailureHistory, ReadinessCheck};
 use crate::call::isolate_failures::FailureIsolator;
@@ -24,7 +24,7 @@ pub struct SharedTimers {
     pub(super) loads: FailureHistory<TimerId>,
     pub(super) writes: FailureHistory<TimerId>,
     commands: FailureHistory<TimerId>,
-    warnings: Throttle,
+
     /// Kinds of timers that may fire. `None` means every kind.
     expected_kinds: Option<Arc<BTreeSet<String>>>,
     pub(super) metrics: WorkerMetrics,
@@ -56,7 +56,7 @@ impl SharedTimers {
             loads: FailureHistory::default(),
             writes: FailureHistory::default(),
             commands: FailureHistory::default(),
-            warnings: Throttle::default(),
+
             expected_kinds: expected_kinds.map(Arc::new),
             metrics,
         }
@@ -88,23 +88,14 @@ impl SharedTimers {
         trace: Option<&TraceParent>,
         retry_until: &RetryUntil,
     ) -> Result<Reply<(), TimerId>, Interrupted> {
-        let isolator = self.isolator(&self.commands, retry_until, COMMANDS_PROBLEM);
+        let isolator = FailureIsolator::new(self, &self.commands, retry_until, COMMANDS_PROBLEM);
         let now = ServerTime::from(OffsetDateTime::now_utc());
-        isolator.call(commands, now, |part| self.timers.command(part, trace).boxed()).await
+        isolator.call(commands, |command| &command.id, now, |part| self.timers.command(part, trace).boxed()).await
     }
 
     /// Waits until the database can carry out commands.
     pub(crate) async fn wait_for_commands(&self, retry_until: &RetryUntil) -> Result<(), Interrupted> {
         retry_until.retry(COMMANDS_PROBLEM, |_| false, || self.timers.ready_for_commands()).await.map(drop)
-    }
-
-    pub(super) fn isolator<'a>(
-        &'a self,
-        history: &'a FailureHistory<TimerId>,
-        retry_until: &'a RetryUntil,
-        problem: &'static str,
-    ) -> FailureIsolator<'a, TimerId> {
-        FailureIsolator { server: self, warnings: &self.warnings, history, retry_until, problem }
     }
 }
 

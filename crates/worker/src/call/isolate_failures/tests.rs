@@ -2,11 +2,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use order::{OrderId, OrderStatus};
-use store::{Actor, CloseRequest, ClosedOrder, OrderStore, Payment, Revision, StoreResult};
+use store::{Actor, CloseRequest, ClosedOrder, OrderStore, Revision, StoreResult};
 
 use super::*;
-use crate::call::batch_parts::SAMPLE_AFTER_FAILURES;
-use crate::fakes::{FakeStore, context, deadline, id, overdue, receipt};
+use crate::call::failure_history::FIRST_FAULT_DELAY;
+use crate::fakes::{FakeStore, context, deadline, id, overdue};
 use crate::resolve::shared_store::SharedStore;
 
 fn store_with(orders: usize) -> (Arc<FakeStore>, SharedStore, Vec<CloseRequest>) {
@@ -28,8 +28,7 @@ fn last_time() -> ServerTime {
 }
 
 fn isolator<'a>(shared: &'a SharedStore, retry_until: &'a RetryUntil) -> FailureIsolator<'a, OrderId> {
-    let (warnings, history) = (&shared.warnings, &shared.writes);
-    FailureIsolator { server: shared, warnings, history, retry_until, problem: "problem" }
+    FailureIsolator::new(shared, &shared.writes, retry_until, "problem")
 }
 
 async fn try_to_close(
@@ -38,7 +37,9 @@ async fn try_to_close(
     retry_until: &RetryUntil,
 ) -> Result<Reply<ClosedOrder>, Interrupted> {
     let by = Actor::on_timeout("worker");
-    isolator(shared, retry_until).call(closings, last_time(), |part| shared.store.settle(part, &by, None)).await
+    isolator(shared, retry_until)
+        .call(closings, |closing| &closing.id, last_time(), |part| shared.store.settle(part, &by, None))
+        .await
 }
 
 async fn close(shared: &SharedStore, closings: &[CloseRequest]) -> HashMap<OrderId, ItemReply<ClosedOrder>> {
@@ -118,7 +119,7 @@ async fn a_bad_order_that_comes_alone_is_refused() {
     for _ in 0..2 {
         assert_eq!(
             close(&shared, &closings).await[&id("o-0")],
-            ItemReply::Later(UNKNOWN_FAULT_DELAY),
+            ItemReply::Later(FIRST_FAULT_DELAY),
             "other orders may fail, too"
         );
     }
@@ -165,7 +166,7 @@ async fn a_call_that_is_too_slow_is_split_and_an_order_that_is_too_slow_alone_is
 }
 
 #[tokio::test]
-async fn a_call_to_a_busy_book_is_retried_and_then_split() {
+async fn a_call_to_a_busy_store_is_retried_and_then_split() {
     let (store, shared, closings) = store_with(16);
     store.state().errors.push_back(StoreError::Busy("a deadlock".to_owned()));
     assert!(close(&shared, &closings).await.values().all(|item| matches!(item, ItemReply::Done(_))));
@@ -179,7 +180,7 @@ async fn a_call_to_a_busy_book_is_retried_and_then_split() {
 }
 
 #[tokio::test]
-async fn a_book_that_is_busy_for_every_order_parks_none() {
+async fn a_store_that_is_busy_for_every_order_parks_none() {
     let (store, shared, closings) = store_with(16);
     store.state().busy = closings.iter().map(|closing| closing.id.clone()).collect();
     let short = context().retry_until.within(Duration::from_secs(1));
@@ -200,7 +201,8 @@ async fn no_order_is_refused_for_a_problem_that_ended_during_the_calls() {
             shared.store.settle(part, &by, None)
         };
         let retry_until = context().retry_until;
-        let reply = isolator(&shared, &retry_until).call(&closings, last_time(), call).await.unwrap();
+        let reply =
+            isolator(&shared, &retry_until).call(&closings, |closing| &closing.id, last_time(), call).await.unwrap();
         assert_eq!(reply.items.len(), 40);
         for (id, item) in &reply.items {
             assert!(
@@ -229,12 +231,13 @@ async fn replies_about_other_orders_are_ignored() {
         Box::pin(async { Ok(Reply { time: last_time(), items }) })
     };
     let retry_until = context().retry_until;
-    let reply = isolator(&shared, &retry_until).call(&closings, last_time(), call).await.unwrap();
+    let reply =
+        isolator(&shared, &retry_until).call(&closings, |closing| &closing.id, last_time(), call).await.unwrap();
     assert_eq!(reply.items, HashMap::from([(id("o-0"), ItemReply::Done(())), (id("o-1"), ItemReply::Changed)]));
 }
 
 #[tokio::test]
-async fn a_call_to_a_book_that_is_unavailable_is_repeated_unsplit() {
+async fn a_call_to_a_store_that_is_unavailable_is_repeated_unsplit() {
     let (store, shared, closings) = store_with(8);
     store.state().errors.push_back(StoreError::Unavailable("it restarts".to_owned()));
     assert_eq!(close(&shared, &closings).await.len(), 8);
@@ -252,6 +255,16 @@ async fn no_order_is_refused_while_the_readiness_check_fails() {
 }
 
 #[tokio::test]
+async fn a_batch_is_not_split_while_the_readiness_check_fails() {
+    let (store, shared, closings) = store_with(64);
+    store.state().poison = vec![id("o-0")];
+    store.state().unready = Some(StoreError::Misconfigured("permission denied for table orders".to_owned()));
+    let short = context().retry_until.within(Duration::from_secs(1));
+    assert!(try_to_close(&shared, &closings, &short).await.is_err());
+    assert!(store.state().changes.iter().all(|size| *size == 64));
+}
+
+#[tokio::test]
 async fn the_last_time_is_kept_if_no_call_succeeds() {
     let (store, shared, closings) = store_with(1);
     store.state().poison = vec![id("o-0")];
@@ -266,11 +279,4 @@ async fn splitting_ends_at_the_time_limit() {
     let short = context().retry_until.within(Duration::ZERO);
     assert!(try_to_close(&shared, &closings, &short).await.is_err());
     assert_eq!(store.state().changes.len(), 1);
-}
-
-#[test]
-fn the_refusal_of_a_payment_names_its_transaction() {
-    let (gateway, trade_no) = ("wechat".to_owned(), "842317".to_owned());
-    let payment = Payment { id: id("1"), gateway, trade_no, receipt: receipt(), refund_no: String::new() };
-    assert_eq!(payment.refusal("no"), "paid at the gateway as 4200, but: no");
 }

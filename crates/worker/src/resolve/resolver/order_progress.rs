@@ -24,8 +24,7 @@ pub(crate) struct OrderProgress<'a> {
     pub(crate) round: u32,
     /// Start of the round.
     pub(crate) start: CallStart,
-    /// True if any order was settled before the round.
-    pub(crate) after_successes: bool,
+
     /// Back-off between rounds.
     pub(crate) delays: Delays,
 }
@@ -43,7 +42,7 @@ impl<'a> OrderProgress<'a> {
             queries: GatewayQueries::new(gateways, gateway_time_max),
             round: 0,
             start,
-            after_successes: false,
+
             delays: SHORT_BACK_OFF.delays(),
         }
     }
@@ -77,13 +76,17 @@ impl<'a> OrderProgress<'a> {
     pub(crate) fn take_payment_reply(
         &mut self,
         id: OrderId,
-        reply: ItemReply<PaymentOutcome>,
+        mut reply: ItemReply<PaymentOutcome>,
         paid: &[Payment],
         now: OffsetDateTime,
     ) {
+        let payment = paid.iter().find(|payment| payment.id == id);
+        // The operator needs the transaction to find the money.
+        if let (ItemReply::Refused(detail), Some(payment)) = (&mut reply, payment) {
+            *detail = format!("paid at the gateway as {}, but: {detail}", payment.receipt.transaction_id);
+        }
         let is_recorded = matches!(&reply, ItemReply::Done(outcome) if *outcome != PaymentOutcome::Unchanged);
-        let payment = paid.iter().find(|payment| payment.id == id).filter(|_| is_recorded);
-        let has_more = payment.is_some_and(|payment| self.answers.remove_recorded(payment));
+        let has_more = is_recorded && payment.is_some_and(|payment| self.answers.remove_recorded(payment));
         self.batch.take_reply(id.clone(), reply, now, outcome_of_payment);
         if has_more {
             self.batch.open.push(id);

@@ -74,6 +74,21 @@ async fn an_order_at_a_gateway_closes_or_is_paid_as_the_gateway_reports() {
 }
 
 #[tokio::test]
+async fn the_refusal_of_a_payment_names_its_transaction() {
+    let store = FakeStore::with(&[("1", overdue_at_gateway())]);
+    store.state().poison = vec![id("1")];
+    let gateways = gateways(FakeGateway::paid());
+    let (resolver, due, context) = (resolver(&store, &gateways, OrderSource::GatewayQueue), due(&["1"]), context());
+    // An order that fails alone is refused at its third failure.
+    for _ in 0..2 {
+        resolver.settle(&due, &context).await.unwrap();
+    }
+    let settled = resolver.settle(&due, &context).await.unwrap();
+    let detail = "paid at the gateway as 4200, but: a rule is broken".to_owned();
+    assert_eq!(settled.outcomes[&id("1")], Outcome::Parked { reason: ParkReason::RefusedByDatabase, detail });
+}
+
+#[tokio::test]
 async fn a_payment_after_the_close_is_late() {
     let closed = order::OrderFacts { status: OrderStatus::Closed, ..overdue_at_gateway() };
     let store = FakeStore::with(&[("1", closed)]);
