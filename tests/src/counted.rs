@@ -47,7 +47,7 @@ impl Counted {
             waiting: of(OutcomeKind::Waiting),
             retried: of(OutcomeKind::Retried),
             gateway_held: of(OutcomeKind::Held),
-            looked_at_again: of(OutcomeKind::LookedAtAgain),
+            looked_at_again: of(OutcomeKind::ReloadLater),
             late: of(OutcomeKind::LatePayment),
             paid: of(OutcomeKind::Paid),
             batches: metrics.batches.get(),

@@ -11,6 +11,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::{Registry, Unit};
 use store::Lateness;
+use strum::VariantArray;
 
 use self::close_lateness::CloseLateness;
 use self::outcome_counts::OutcomeCounts;
@@ -62,11 +63,11 @@ metrics_table! {
 
 /// Possible outcomes of a timer.
 const TIMER_OUTCOMES: [OutcomeKind; 5] =
-    [OutcomeKind::Fired, OutcomeKind::Unchanged, OutcomeKind::Waiting, OutcomeKind::LookedAtAgain, OutcomeKind::Parked];
+    [OutcomeKind::Fired, OutcomeKind::Unchanged, OutcomeKind::Waiting, OutcomeKind::ReloadLater, OutcomeKind::Parked];
 
 /// Returns the possible outcomes of an order.
 fn order_outcomes() -> impl Iterator<Item = OutcomeKind> {
-    OutcomeKind::ALL.into_iter().filter(|kind| *kind != OutcomeKind::Fired)
+    OutcomeKind::VARIANTS.iter().copied().filter(|kind| *kind != OutcomeKind::Fired)
 }
 
 /// Call to a payment gateway that is in progress until this value is dropped.
@@ -177,6 +178,14 @@ mod tests {
         metrics.count([Outcome::Closed, Outcome::Closed, retried, reload_later, parked].iter());
         assert_eq!((metrics.orders(OutcomeKind::Closed), metrics.orders(OutcomeKind::Parked)), (2, 1));
         assert_eq!((metrics.orders_seen(), metrics.attempts_in_vain.get()), (5, 2));
+    }
+
+    #[test]
+    fn outcomes_keep_their_labels() {
+        let labels: Vec<&str> = OutcomeKind::VARIANTS.iter().map(Into::into).collect();
+        let promised =
+            "closed paid late_payment fired unchanged waiting handed_over retried held looked_at_again parked";
+        assert_eq!(labels.join(" "), promised);
     }
 
     #[test]

@@ -4,6 +4,7 @@ use std::time::Duration;
 use order::{Attempts, Deadline, OrderId, ParkReason, RetryReason, TimeoutId};
 use retry::Policy;
 use store::{ItemReply, Obstacle, ObstacleKind, ServerTime};
+use strum::{EnumDiscriminants, IntoStaticStr, VariantArray};
 use time::OffsetDateTime;
 
 /// Outcomes of all orders, or timers, of a batch.
@@ -18,8 +19,11 @@ pub(crate) struct BatchOutcome<I = OrderId> {
     pub(crate) is_time_exact: bool,
 }
 
-/// Outcome of one order, or one timer, in a batch.
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// Outcome of one order, or one timer, in a batch. The names of the variants are the values of the metrics' label
+/// `outcome`.
+#[derive(Debug, Clone, PartialEq, Eq, EnumDiscriminants)]
+#[strum_discriminants(name(OutcomeKind), vis(pub), doc = "Kind of an outcome, for metrics.")]
+#[strum_discriminants(derive(IntoStaticStr, VariantArray), strum(serialize_all = "snake_case"))]
 pub(crate) enum Outcome {
     /// The order was closed.
     Closed,
@@ -41,36 +45,10 @@ pub(crate) enum Outcome {
     /// The gateway cannot be queried now, for this reason. It is queried later, and no attempt is counted.
     Held(String),
     /// The order or timer is missing from the database, or another transaction has locked it. It is loaded again later.
+    #[strum_discriminants(strum(serialize = "looked_at_again"))]
     ReloadLater { attempts: Attempts, when: RetryTime },
     /// The order or timer cannot be handled and needs a person.
     Parked { reason: ParkReason, detail: String },
-}
-
-/// Kind of an `Outcome`, for metrics.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum OutcomeKind {
-    /// The order was closed.
-    Closed,
-    /// The order was paid at its gateway.
-    Paid,
-    /// The order was paid after it had ended.
-    LatePayment,
-    /// The timer has fired.
-    Fired,
-    /// The order or timer had already ended.
-    Unchanged,
-    /// The order or timer was not due yet.
-    Waiting,
-    /// The order was handed over to the pipelines that query gateways.
-    HandedOver,
-    /// The gateway gave no clear answer and is queried again.
-    Retried,
-    /// The gateway could not be queried.
-    Held,
-    /// The order or timer was missing or locked and is loaded again.
-    LookedAtAgain,
-    /// The order or timer was parked.
-    Parked,
 }
 
 /// Earliest time of the next attempt: not before an instant, and not before a back-off has passed. The back-off is
@@ -159,57 +137,6 @@ impl Outcome {
         }
         let when = RetryTime::backed_off(now, LOCKED.nominal(attempts.made));
         Self::ReloadLater { attempts, when }
-    }
-
-    pub(crate) fn kind(&self) -> OutcomeKind {
-        match self {
-            Self::Closed => OutcomeKind::Closed,
-            Self::Paid => OutcomeKind::Paid,
-            Self::LatePayment => OutcomeKind::LatePayment,
-            Self::Fired => OutcomeKind::Fired,
-            Self::Unchanged => OutcomeKind::Unchanged,
-            Self::Waiting(_) => OutcomeKind::Waiting,
-            Self::HandedOver(_) => OutcomeKind::HandedOver,
-            Self::Retried(_) => OutcomeKind::Retried,
-            Self::Held(_) => OutcomeKind::Held,
-            Self::ReloadLater { .. } => OutcomeKind::LookedAtAgain,
-            Self::Parked { .. } => OutcomeKind::Parked,
-        }
-    }
-}
-
-impl OutcomeKind {
-    /// All kinds, in the order of the variants.
-    pub const ALL: [Self; 11] = [
-        Self::Closed,
-        Self::Paid,
-        Self::LatePayment,
-        Self::Fired,
-        Self::Unchanged,
-        Self::Waiting,
-        Self::HandedOver,
-        Self::Retried,
-        Self::Held,
-        Self::LookedAtAgain,
-        Self::Parked,
-    ];
-
-    /// Returns the value of the label `outcome`.
-    #[must_use]
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Closed => "closed",
-            Self::Paid => "paid",
-            Self::LatePayment => "late_payment",
-            Self::Fired => "fired",
-            Self::Unchanged => "unchanged",
-            Self::Waiting => "waiting",
-            Self::HandedOver => "handed_over",
-            Self::Retried => "retried",
-            Self::Held => "held",
-            Self::LookedAtAgain => "looked_at_again",
-            Self::Parked => "parked",
-        }
     }
 }
 

@@ -36,7 +36,7 @@ async fn early_moved_cancelled_stale_forged_and_unknown_timers_are_harmless() {
     .await;
     let parked = foreign.parked(1).await;
     assert_eq!(parked[0].reason(), "illegal_timer_id");
-    eventually("the unknown one is looked for again", async || working.timers(OutcomeKind::LookedAtAgain) >= 1).await;
+    eventually("the unknown one is looked for again", async || working.timers(OutcomeKind::ReloadLater) >= 1).await;
     for name in ["early:1", "moved:1"] {
         assert_eq!(look(&world, name).await.state, TimerState::Armed, "{name}");
     }
@@ -58,7 +58,7 @@ async fn a_timer_that_another_transaction_holds_for_long_delays_itself_alone() {
     let working = working(&world);
     fires(&world, "free:1").await;
     fires(&world, "free:2").await;
-    eventually("it is put off", async || working.timers(OutcomeKind::LookedAtAgain) >= 1).await;
+    eventually("it is put off", async || working.timers(OutcomeKind::ReloadLater) >= 1).await;
     transaction.rollback().await.unwrap();
     fires(&world, "held:1").await;
     working.stop().await;

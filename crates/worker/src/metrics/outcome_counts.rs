@@ -1,5 +1,6 @@
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
+use strum::VariantArray;
 
 use crate::outcome::{Outcome, OutcomeKind};
 
@@ -28,17 +29,17 @@ impl OutcomeCounts {
 
     /// Counts outcomes, and returns the number of attempts that settled nothing.
     pub(super) fn count<'a>(&self, outcomes: impl Iterator<Item = &'a Outcome>) -> u64 {
-        let mut counts = [0; OutcomeKind::ALL.len()];
+        let mut counts = [0; OutcomeKind::VARIANTS.len()];
         for outcome in outcomes {
-            counts[outcome.kind() as usize] += 1;
+            counts[OutcomeKind::from(outcome) as usize] += 1;
         }
-        for (kind, count) in OutcomeKind::ALL.into_iter().zip(counts).filter(|(_, count)| *count > 0) {
-            self.family.get_or_create(&label(kind)).inc_by(count);
+        for (kind, count) in OutcomeKind::VARIANTS.iter().zip(counts).filter(|(_, count)| *count > 0) {
+            self.family.get_or_create(&label(*kind)).inc_by(count);
         }
-        counts[OutcomeKind::Retried as usize] + counts[OutcomeKind::LookedAtAgain as usize]
+        counts[OutcomeKind::Retried as usize] + counts[OutcomeKind::ReloadLater as usize]
     }
 }
 
 fn label(kind: OutcomeKind) -> [(&'static str, &'static str); 1] {
-    [("outcome", kind.as_str())]
+    [("outcome", kind.into())]
 }
