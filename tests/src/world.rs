@@ -249,8 +249,8 @@ impl World {
         let refunder = Refunder::new(Refunds::new(client.clone()), store.clone(), gateways.clone());
         let shutdown = CancellationToken::new();
         let timers = SharedTimers::new(Timers::new(client), None, gateways.metrics(), shutdown.clone());
+        let metrics = gateways.metrics();
         let worker = Worker::new(self.broker(), store, timers, self.lanes.clone(), gateways, settings);
-        let metrics = worker.metrics();
         let stop = shutdown.clone();
         let task = tokio::spawn(async move {
             let (worked, ()) = tokio::join!(worker.run(stop.clone()), refunder.run(stop));

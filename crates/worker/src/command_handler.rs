@@ -68,11 +68,9 @@ impl CommandHandler {
     }
 
     async fn consume(&mut self, queue: &mut CommandQueue, delays: &mut Delays) -> Result<(), String> {
-        let shutdown = self.retry_until.shutdown().clone();
         loop {
-            let received = tokio::select! {
-                received = queue.receive() => received,
-                () = shutdown.cancelled() => return Ok(()),
+            let Some(received) = self.retry_until.shutdown().run_until_cancelled(queue.receive()).await else {
+                return Ok(());
             };
             let messages = received.ok_or("the subscription has ended")?;
             let Ok(FollowUps { parked, requeued, pause }) = self.execute(&messages).await else { return Ok(()) };
@@ -85,11 +83,8 @@ impl CommandHandler {
             }
             queue.ack(&messages).await.map_err(|error| error.to_string())?;
             delays.reset();
-            if !pause.is_zero() {
-                tokio::select! {
-                    () = tokio::time::sleep(pause) => {}
-                    () = shutdown.cancelled() => return Ok(()),
-                }
+            if !pause.is_zero() && self.retry_until.sleep(pause).await.is_err() {
+                return Ok(());
             }
         }
     }

@@ -54,8 +54,8 @@ metrics_table! {
         pub gateway_calls_in_flight_max: Gauge = Gauge::default(),
         /// Number of orders per batch.
         pub(crate) batch_orders: Histogram = Histogram::new(exponential_buckets(1.0, 4.0, 9)),
-        close_lateness: CloseLateness = CloseLateness::default(),
-        timer_lateness: TimerLateness = TimerLateness::default(),
+        pub(crate) close_lateness: CloseLateness = CloseLateness::default(),
+        pub(crate) timer_lateness: TimerLateness = TimerLateness::default(),
         order_outcomes: OutcomeCounts = OutcomeCounts::new(order_outcomes()),
         timer_outcomes: OutcomeCounts = OutcomeCounts::new(TIMER_OUTCOMES),
     }
@@ -115,16 +115,6 @@ impl WorkerMetrics {
     /// Counts the outcomes of a batch of timers.
     pub(crate) fn count_timers<'a>(&self, outcomes: impl Iterator<Item = &'a Outcome>) {
         self.attempts_in_vain.inc_by(self.timer_outcomes.count(outcomes));
-    }
-
-    /// Records the close of an order this long after its deadline.
-    pub(crate) fn record_close(&self, lateness: Duration) {
-        self.close_lateness.observe(lateness);
-    }
-
-    /// Records that a timer of this kind fired this long after its due time.
-    pub(crate) fn record_firing(&self, kind: &str, lateness: Duration) {
-        self.timer_lateness.observe(kind, lateness);
     }
 
     /// Returns the maximum lateness of a close since the start.

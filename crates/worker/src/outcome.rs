@@ -121,11 +121,14 @@ impl Outcome {
             ItemReply::Done(reply) => done(reply),
             ItemReply::Changed | ItemReply::Unknown => None,
             ItemReply::Locked(why) => Some(Self::reload_when_unlocked(attempts, why, now)),
-            ItemReply::Later(wait) => {
-                Some(Self::ReloadLater { attempts: attempts.clone(), when: RetryTime::at(now + wait) })
-            }
+            ItemReply::Later(wait) => Some(Self::reload_at(attempts, now + wait)),
             ItemReply::Refused(detail) => Some(Self::Parked { reason: ParkReason::RefusedByDatabase, detail }),
         }
+    }
+
+    /// Returns the outcome for an order or timer that is loaded again at this time, without using an attempt.
+    pub(crate) fn reload_at(attempts: &Attempts, at: OffsetDateTime) -> Self {
+        Self::ReloadLater { attempts: attempts.clone(), when: RetryTime::at(at) }
     }
 
     /// Returns the outcome for a row that another transaction has locked, or whose change takes too long.
@@ -135,7 +138,7 @@ impl Outcome {
             let detail = format!("{} attempts; the last: {why}", attempts.made);
             return Self::Parked { reason: ParkReason::StaysLocked, detail };
         }
-        let when = RetryTime::backed_off(now, LOCKED.nominal(attempts.made));
+        let when = RetryTime { not_before: now, back_off: LOCKED.nominal(attempts.made) };
         Self::ReloadLater { attempts, when }
     }
 }
@@ -144,11 +147,6 @@ impl RetryTime {
     /// Returns this instant, without a back-off.
     pub(crate) fn at(instant: OffsetDateTime) -> Self {
         Self { not_before: instant, back_off: Duration::ZERO }
-    }
-
-    /// Returns the end of a back-off that begins now.
-    pub(crate) fn backed_off(now: OffsetDateTime, back_off: Duration) -> Self {
-        Self { not_before: now, back_off }
     }
 
     /// Returns the time with the full back-off, for comparisons.

@@ -82,10 +82,12 @@ impl RetryUntil {
         if let Some(more) = self.warnings.lets_through(&format!("{problem}: {error}")) {
             tracing::warn!(%error, retry_in_ms = delay.as_millis(), more, "{problem}");
         }
-        tokio::select! {
-            () = tokio::time::sleep(delay) => Ok(()),
-            () = self.shutdown.cancelled() => Err(Interrupted),
-        }
+        self.sleep(delay).await
+    }
+
+    /// Sleeps unless the process shuts down.
+    pub(crate) async fn sleep(&self, delay: Duration) -> Result<(), Interrupted> {
+        self.shutdown.run_until_cancelled(tokio::time::sleep(delay)).await.ok_or(Interrupted)
     }
 
     /// Waits before the next session with a queue if the last one has failed. Returns at once at shutdown, which the

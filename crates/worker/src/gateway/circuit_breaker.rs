@@ -87,7 +87,7 @@ impl Drop for CallPermit<'_> {
 }
 
 /// Name of the calls that query a trade.
-pub(super) const QUERY: &str = "query";
+const QUERY: &str = "query";
 
 /// Number of calls in a row without a usable answer after which the circuit breaker opens.
 const FAILURES_MAX: u32 = 20;
@@ -129,7 +129,7 @@ impl CircuitBreaker {
         if !is_rejected || (self.call == QUERY && self.last_calls().has_refused_another(about)) {
             self.last_calls().add(fault);
         }
-        let mut state = self.state();
+        let (mut state, gateway, call) = (self.state(), &self.gateway, self.call);
         let is_unauthenticated = matches!(fault, Some(GatewayFault::Unauthenticated(_)));
         let is_refusal = is_unauthenticated || matches!(fault, Some(GatewayFault::Misconfigured(_)));
         let is_unusable = matches!(fault, Some(GatewayFault::Transient(_) | GatewayFault::Protocol(_)));
@@ -145,7 +145,12 @@ impl CircuitBreaker {
                 let has_many_failures = *failures >= FAILURES_MAX && failed.len() > 1;
                 if is_unauthenticated || suspects.len() > 1 || has_many_failures {
                     let fault = fault.map(ToString::to_string).unwrap_or_default();
-                    self.log_opening(&fault);
+                    tracing::error!(
+                        gateway,
+                        call,
+                        fault,
+                        "the payment gateway is unavailable; orders with a payment there stay as they are until it answers"
+                    );
                     *state = open(fault, std::mem::take(suspects));
                     self.open_count.inc();
                 }
@@ -167,35 +172,16 @@ impl CircuitBreaker {
                     if is_refusal && suspects.len() < SUSPECTS_MAX {
                         suspects.insert(about.to_owned());
                     }
-                    self.log_failed_probe(last_fault, delay);
+                    let (fault, retry_in_ms) = (last_fault.as_str(), delay.as_millis());
+                    tracing::warn!(gateway, call, fault, retry_in_ms, "the payment gateway is still unavailable");
                     return false;
                 }
-                tracing::info!(gateway = self.gateway, call = self.call, "the payment gateway answers again");
+                tracing::info!(gateway, call, "the payment gateway answers again");
                 self.open_count.dec();
                 *state = closed();
                 true
             }
         }
-    }
-
-    fn log_opening(&self, fault: &str) {
-        tracing::error!(
-            gateway = self.gateway,
-            call = self.call,
-            fault,
-            "the payment gateway is unavailable; orders with a payment there stay as they are until it answers"
-        );
-    }
-
-    fn log_failed_probe(&self, fault: &str, delay: Duration) {
-        let retry_in_ms = delay.as_millis();
-        tracing::warn!(
-            gateway = self.gateway,
-            call = self.call,
-            fault,
-            retry_in_ms,
-            "the payment gateway is still unavailable"
-        );
     }
 
     /// Returns the time until a call may be admitted. `None` means that all calls are admitted.
@@ -213,10 +199,9 @@ impl CircuitBreaker {
         let (fault_at, last_fault) = fault.unzip();
         let (failures, open_since, next_probe, open_fault) = match &*self.state() {
             State::Closed { .. } => (failures, None, None, None),
-            State::Open { since, is_probing: true, fault, .. } => (0, Some(*since), None, Some(fault.clone())),
-            State::Open { since, next_probe, fault, .. } => {
-                let wait = next_probe.saturating_duration_since(Instant::now());
-                (0, Some(*since), Some(OffsetDateTime::now_utc() + wait), Some(fault.clone()))
+            State::Open { since, is_probing, next_probe, fault, .. } => {
+                let next_probe = OffsetDateTime::now_utc() + next_probe.saturating_duration_since(Instant::now());
+                (0, Some(*since), (!is_probing).then_some(next_probe), Some(fault.clone()))
             }
         };
         CircuitState {

@@ -12,29 +12,22 @@ use store::{OrderStep, ServerTime};
 
 use super::gateway_client::{CallError, CallKind, GatewayClient};
 use super::refund_calls::is_refunded_by_overdue;
-use super::trade_answer::TradeQuery;
-
-#[derive(Debug)]
-pub(crate) struct ProtocolResult {
-    pub(crate) verdict: Verdict,
-    /// True if the gateway confirmed that the trade exists.
-    pub(crate) exists: bool,
-}
+use super::trade_answer::{TradeAnswer, TradeQuery};
 
 /// Back-off between the tries of one attempt.
 const TRIES: Policy = Policy { initial: Duration::from_millis(200), max: Duration::from_secs(2) };
 
 /// Runs the close protocol for a trade until it has a verdict. After a transient fault the protocol starts over from
 /// the first query, a few times.
-pub(crate) async fn run_close_protocol(client: &GatewayClient, query: &TradeQuery, time: ServerTime) -> ProtocolResult {
+pub(crate) async fn run_close_protocol(client: &GatewayClient, query: TradeQuery, time: ServerTime) -> TradeAnswer {
     let payment = &query.payment;
     if let Err(detail) = client.gateway.check_trade_no(&payment.trade_no) {
-        return ProtocolResult { verdict: Verdict::person(ParkReason::IllegalTradeNo, detail), exists: false };
+        return TradeAnswer { query, verdict: Verdict::person(ParkReason::IllegalTradeNo, detail), exists: false };
     }
     let started_at = Instant::now();
     let mut delays = TRIES.delays();
     let mut payment = payment.clone();
-    // The shop's word does not show that the trade exists if it comes late, or if it belongs to another trade of the order:
+    // The shop's record does not show that the trade exists if it comes late, or if it belongs to another trade of the order:
     // a shop may mark all of them as created at once.
     if payment.prepay == Prepay::Created && !query.is_seen && (query.is_other_seen || client.gateway.has_late_trades())
     {
@@ -44,9 +37,9 @@ pub(crate) async fn run_close_protocol(client: &GatewayClient, query: &TradeQuer
     let mut tries = 0;
     loop {
         tries += 1;
-        let fault = match take_steps(client, query, &mut payment, time, &mut exists).await {
-            Ok(verdict) => return ProtocolResult { verdict, exists },
-            Err(CallError::Unavailable(why)) => return ProtocolResult { verdict: Verdict::Held(why), exists },
+        let fault = match take_steps(client, &query, &mut payment, time, &mut exists).await {
+            Ok(verdict) => return TradeAnswer { query, verdict, exists },
+            Err(CallError::Unavailable(why)) => return TradeAnswer { query, verdict: Verdict::Held(why), exists },
             Err(CallError::Fault(fault)) => fault,
         };
         let is_transient = matches!(fault, GatewayFault::Transient(_) | GatewayFault::RateLimited(_));
@@ -58,7 +51,7 @@ pub(crate) async fn run_close_protocol(client: &GatewayClient, query: &TradeQuer
                 GatewayFault::RateLimited(_) => Verdict::Held(why),
                 _ => Verdict::Unclear(why),
             };
-            return ProtocolResult { verdict, exists };
+            return TradeAnswer { query, verdict, exists };
         }
         tokio::time::sleep(delays.next_delay()).await;
     }

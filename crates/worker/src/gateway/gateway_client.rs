@@ -7,9 +7,10 @@ use order::{CloseRules, OrderId};
 use payment::{GatewayFault, PaymentGateway};
 use retry::{Delays, Policy};
 use store::{CircuitState, OrderStep, StepLog};
+use strum::{IntoStaticStr, VariantArray};
 use tokio::sync::Semaphore;
 
-use super::circuit_breaker::{CircuitBreaker, QUERY};
+use super::circuit_breaker::CircuitBreaker;
 use super::gateway_settings::GatewaySettings;
 use crate::metrics::WorkerMetrics;
 
@@ -23,18 +24,21 @@ pub(crate) struct GatewayClient {
     pub(crate) settings: GatewaySettings,
     in_flight: Semaphore,
     limiter: Option<DefaultDirectRateLimiter>,
-    /// Circuit breakers in the order of [`CallKind::ALL`].
-    circuit_breakers: [CircuitBreaker; 4],
+    /// Circuit breakers in the order of [`CallKind`].
+    circuit_breakers: Vec<CircuitBreaker>,
     pause: Mutex<Pause>,
     metrics: WorkerMetrics,
     step_log: StepLog,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// Kind of call, under the name that logs and the console show.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr, VariantArray)]
+#[strum(serialize_all = "lowercase")]
 pub(crate) enum CallKind {
     Query,
     Close,
     Refund,
+    #[strum(serialize = "refund query")]
     RefundQuery,
 }
 
@@ -59,23 +63,6 @@ const PAUSES: Policy = Policy { initial: Duration::from_secs(1), max: Duration::
 /// once.
 const BURST: NonZeroU32 = NonZeroU32::new(10).unwrap();
 
-impl CallKind {
-    const ALL: [Self; 4] = [Self::Query, Self::Close, Self::Refund, Self::RefundQuery];
-
-    fn is_of_refund(self) -> bool {
-        matches!(self, Self::Refund | Self::RefundQuery)
-    }
-
-    fn as_str(self) -> &'static str {
-        match self {
-            Self::Query => QUERY,
-            Self::Close => "close",
-            Self::Refund => "refund",
-            Self::RefundQuery => "refund query",
-        }
-    }
-}
-
 impl GatewayClient {
     pub(crate) fn new(
         name: &str,
@@ -86,18 +73,17 @@ impl GatewayClient {
     ) -> Self {
         let min_close_age = settings.rules.min_close_age.max(gateway.min_close_age());
         let payable_for = settings.rules.payable_for.max(gateway.payable_for());
-        let limiter = settings
-            .calls_per_second_max
-            .map(|rate| RateLimiter::direct(Quota::per_second(rate).allow_burst(rate.min(BURST))));
+        let quota = settings.calls_per_second_max.map(|rate| Quota::per_second(rate).allow_burst(rate.min(BURST)));
+        let circuit_breaker =
+            |kind: &CallKind| CircuitBreaker::new(name, kind.into(), metrics.gateway_circuits_open.clone());
         Self {
             name: name.to_owned(),
             gateway,
             rules: CloseRules { min_close_age, payable_for, ..settings.rules },
             settings: settings.clone(),
             in_flight: Semaphore::new(settings.calls_in_flight_max),
-            limiter,
-            circuit_breakers: CallKind::ALL
-                .map(|kind| CircuitBreaker::new(name, kind.as_str(), metrics.gateway_circuits_open.clone())),
+            limiter: quota.map(RateLimiter::direct),
+            circuit_breakers: CallKind::VARIANTS.iter().map(circuit_breaker).collect(),
             pause: Mutex::new(Pause { until: Instant::now(), delays: PAUSES.delays() }),
             metrics,
             step_log,
@@ -121,9 +107,10 @@ impl GatewayClient {
         }
         let answer = self.call_within_timeout(call).await;
         self.update_pause(answer.as_ref().err());
+        let is_of_refund = matches!(kind, CallKind::Refund | CallKind::RefundQuery);
         let is_own_fault = match &answer {
             // Gateways report wrong settings for impossible refunds, too, such as one whose money was refunded by hand.
-            Err(GatewayFault::Misconfigured(_)) if kind.is_of_refund() => true,
+            Err(GatewayFault::Misconfigured(_)) if is_of_refund => true,
             answer => circuit_breaker.record(&permit, about, answer.as_ref().err()),
         };
         answer.map_err(|fault| match is_own_fault {
@@ -191,10 +178,8 @@ impl GatewayClient {
         match fault {
             Some(GatewayFault::RateLimited(_)) if pause.until <= Instant::now() => {
                 let delay = pause.delays.next_delay();
-                tracing::warn!(
-                    pause_ms = delay.as_millis(),
-                    "the payment gateway limits requests; all calls to it pause"
-                );
+                let pause_ms = delay.as_millis();
+                tracing::warn!(pause_ms, "the payment gateway limits requests; all calls to it pause");
                 pause.until = Instant::now() + delay;
             }
             None => pause.delays.reset(),

@@ -8,7 +8,7 @@ use tokio::task::{JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
 use tracing::Instrument;
 
-use super::close_protocol::{ProtocolResult, run_close_protocol};
+use super::close_protocol::run_close_protocol;
 use super::gateway_client::GatewayClient;
 use super::gateways::Gateways;
 use super::trade_answer::{TradeAnswer, TradeQuery};
@@ -18,7 +18,7 @@ use crate::call::retry_until::Interrupted;
 /// one. Queries in flight end when it is dropped.
 pub(crate) struct GatewayQueries<'a> {
     gateways: &'a Gateways,
-    in_flight: JoinSet<(OrderId, Vec<ProtocolResult>)>,
+    in_flight: JoinSet<(OrderId, Vec<TradeAnswer>)>,
     unanswered: HashMap<OrderId, Vec<TradeQuery>>,
     ends_at: Instant,
 }
@@ -40,14 +40,14 @@ impl<'a> GatewayQueries<'a> {
         let clients = queries.iter().map(|query| self.client(&query.payment.gateway));
         let clients: Vec<Result<Arc<GatewayClient>, Verdict>> = clients.collect();
         let querying = async move {
-            let mut results = Vec::with_capacity(queries.len());
-            for (query, client) in queries.iter().zip(clients) {
-                results.push(match client {
+            let mut answers = Vec::with_capacity(queries.len());
+            for (query, client) in queries.into_iter().zip(clients) {
+                answers.push(match client {
                     Ok(client) => run_close_protocol(&client, query, time).await,
-                    Err(verdict) => ProtocolResult { verdict, exists: false },
+                    Err(verdict) => TradeAnswer { query, verdict, exists: false },
                 });
             }
-            (id, results)
+            (id, answers)
         };
         self.in_flight.spawn(querying.instrument(span));
     }
@@ -75,9 +75,9 @@ impl<'a> GatewayQueries<'a> {
             () = shutdown.cancelled() => return Err(Interrupted),
         };
         while let Some(joined) = next {
-            let (id, results) = joined.map_err(resume_panic)?;
-            let queries = self.unanswered.remove(&id).unwrap_or_default();
-            answers.extend(queries.into_iter().zip(results).map(|(query, result)| answer(query, result)));
+            let (id, of_order) = joined.map_err(resume_panic)?;
+            self.unanswered.remove(&id);
+            answers.extend(of_order);
             next = self.in_flight.try_join_next();
         }
         Ok(answers)
@@ -86,18 +86,10 @@ impl<'a> GatewayQueries<'a> {
     /// Ends all queries in flight. Their orders are held, and queried again with a later batch.
     fn give_up(&mut self) -> Vec<TradeAnswer> {
         self.in_flight = JoinSet::new();
-        let too_slow = || held("the gateway was too slow to be queried about this order in time".to_owned());
+        let too_slow = || Verdict::Held("the gateway was too slow to be queried about this order in time".to_owned());
         let queries = self.unanswered.drain().flat_map(|(_, queries)| queries);
-        queries.map(|query| answer(query, too_slow())).collect()
+        queries.map(|query| TradeAnswer { query, verdict: too_slow(), exists: false }).collect()
     }
-}
-
-fn answer(query: TradeQuery, ProtocolResult { verdict, exists }: ProtocolResult) -> TradeAnswer {
-    TradeAnswer { query, verdict, exists }
-}
-
-fn held(why: String) -> ProtocolResult {
-    ProtocolResult { verdict: Verdict::Held(why), exists: false }
 }
 
 /// Passes a panic of a query on to the pipeline. The only other cause of a `JoinError` is that the queries were

@@ -18,7 +18,7 @@ pub struct Gateways {
     accounts: Arc<Vec<Account>>,
     routes: Arc<RwLock<Routes>>,
     pub(crate) settings: GatewaySettings,
-    metrics: WorkerMetrics,
+    pub(crate) metrics: WorkerMetrics,
     step_log: StepLog,
 }
 
@@ -127,19 +127,12 @@ impl Gateways {
     /// same ones.
     #[must_use]
     pub fn entries(&self) -> Vec<GatewayEntry> {
-        let entry = |account: &Account| {
-            let accounts = account.client.accounts();
-            let replaced = accounts.first().filter(|_| account.is_previous);
-            GatewayEntry {
-                name: replaced
-                    .map_or_else(|| account.gateway.clone(), |replaced| replaced_gateway(&account.gateway, replaced)),
-                trade_numbers: account
-                    .client
-                    .trade_numbers()
-                    .map(|(pattern, words)| (pattern.to_owned(), words.to_owned())),
-                currencies: account.client.currencies().map(str::to_owned),
-                accounts,
-            }
+        let entry = |Account { gateway, client, is_previous }: &Account| {
+            let accounts = client.accounts();
+            let replaced = accounts.first().filter(|_| *is_previous);
+            let name = replaced.map_or_else(|| gateway.clone(), |replaced| replaced_gateway(gateway, replaced));
+            let trade_numbers = client.trade_numbers().map(|(pattern, words)| (pattern.to_owned(), words.to_owned()));
+            GatewayEntry { name, trade_numbers, currencies: client.currencies().map(str::to_owned), accounts }
         };
         self.accounts.iter().map(entry).collect()
     }

@@ -50,7 +50,7 @@ async fn request_earlier(
 }
 
 /// Queries a refund, which may have got a number of its own when it was requested. That number is queried first, because
-/// a payment service does not tell which payment a refund belongs to.
+/// a payment service does not report which payment a refund belongs to.
 pub(crate) async fn query_refund(
     client: &GatewayClient,
     request: &RefundRequest,
@@ -64,7 +64,7 @@ pub(crate) async fn query_refund(
     }
 }
 
-/// Returns true if Overdue has refunded this trade. The database knows nothing of that if it was restored from before.
+/// Returns true if Overdue has refunded this trade. A database that was restored from a backup may lack the refund.
 pub(crate) async fn is_refunded_by_overdue(
     client: &GatewayClient,
     order: &OrderId,

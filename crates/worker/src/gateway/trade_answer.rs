@@ -96,7 +96,7 @@ impl TradeAnswer {
     }
 
     /// Returns the answer in the form that [`order::decide`] takes.
-    pub(crate) fn to_heard(&self) -> GatewayReport<'_> {
+    pub(crate) fn report(&self) -> GatewayReport<'_> {
         GatewayReport { payment: &self.query.payment, verdict: &self.verdict }
     }
 

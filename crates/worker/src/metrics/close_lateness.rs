@@ -7,7 +7,7 @@ use store::{LATENESS_BOUNDS_S, Lateness};
 
 /// Time from the deadline of orders to their close.
 #[derive(Debug, Clone)]
-pub(super) struct CloseLateness {
+pub(crate) struct CloseLateness {
     pub(super) histogram: Histogram,
     counts: Arc<Counts>,
 }
@@ -29,7 +29,7 @@ impl Default for CloseLateness {
 }
 
 impl CloseLateness {
-    pub(super) fn observe(&self, lateness: Duration) {
+    pub(crate) fn observe(&self, lateness: Duration) {
         self.histogram.observe(lateness.as_secs_f64());
         let bucket = LATENESS_BOUNDS_S.partition_point(|bound| *bound < lateness.as_secs_f64());
         self.counts.buckets[bucket].fetch_add(1, Ordering::Relaxed);

@@ -11,7 +11,7 @@ pub(super) type HistogramFamily = Family<[(&'static str, String); 1], Histogram,
 
 /// Time from the due time of timers until they fired, by kind of timer.
 #[derive(Debug, Clone)]
-pub(super) struct TimerLateness {
+pub(crate) struct TimerLateness {
     pub(super) family: HistogramFamily,
     /// Kinds that have a label of their own.
     kinds: Arc<Mutex<HashSet<String>>>,
@@ -28,7 +28,7 @@ impl Default for TimerLateness {
 }
 
 impl TimerLateness {
-    pub(super) fn observe(&self, kind: &str, lateness: Duration) {
+    pub(crate) fn observe(&self, kind: &str, lateness: Duration) {
         self.family.get_or_create(&[("kind", self.label(kind))]).observe(lateness.as_secs_f64());
     }
 

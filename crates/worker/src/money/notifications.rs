@@ -285,7 +285,7 @@ impl Notifications {
         let mut paid = self.store.store.pay(&[payment], &Actor::on_timeout("notification"), None).await?;
         match paid.items.remove(&id) {
             Some(ItemReply::Done(outcome)) => {
-                let metrics = self.gateways.metrics();
+                let metrics = &self.gateways.metrics;
                 if matches!(outcome, PaymentOutcome::Paid | PaymentOutcome::Revived) {
                     metrics.paid_by_notification.inc();
                 }
@@ -318,13 +318,11 @@ async fn parse_notification(
             Err(fault) => refused = refused.or(Some(fault)),
         }
     }
-    foreign.truncate(1);
-    match (own, foreign, refused) {
-        (own, ..) if !own.is_empty() => Ok(own),
-        (_, foreign, None) => Ok(foreign),
-        (_, foreign, _) if !foreign.is_empty() => Ok(foreign),
-        (.., Some(fault)) => Err(fault),
+    if !own.is_empty() {
+        return Ok(own);
     }
+    foreign.truncate(1);
+    refused.filter(|_| foreign.is_empty()).map_or(Ok(foreign), Err)
 }
 
 fn is_of_other_account(notification: &Notification) -> bool {

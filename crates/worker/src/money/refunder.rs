@@ -11,7 +11,6 @@ use tokio_util::sync::CancellationToken;
 use crate::gateway::gateway_client::CallError;
 use crate::gateway::gateways::Gateways;
 use crate::gateway::refund_calls::{query_refund, request_refund};
-use crate::metrics::WorkerMetrics;
 use crate::resolve::shared_store::SharedStore;
 
 /// `Refunder` requests refunds and follows them. Several processes can do so at the same time, because each refund is
@@ -21,10 +20,9 @@ pub struct Refunder {
     /// Orders, which the shop may have marked as paid since.
     store: SharedStore,
     gateways: Gateways,
-    metrics: WorkerMetrics,
 }
 
-/// Time between two looks for due refunds.
+/// Time between two queries for due refunds.
 const POLL_EVERY: Duration = Duration::from_secs(1);
 
 const CLAIM_MAX: i64 = 64;
@@ -44,8 +42,7 @@ impl Refunder {
     /// Returns a refunder that starts with [`Refunder::run`].
     #[must_use]
     pub fn new(refunds: Refunds, store: SharedStore, gateways: Gateways) -> Self {
-        let metrics = gateways.metrics();
-        Self { refunds, store, gateways, metrics }
+        Self { refunds, store, gateways }
     }
 
     /// Follows refunds until shutdown. Without gateways there is nothing else to do than to wait for that.
@@ -59,11 +56,9 @@ impl Refunder {
                 Ok(due) if !due.is_empty() => {
                     delays.reset();
                     let steps = join_all(due.iter().map(|refund| self.take_step(refund)));
-                    tokio::select! {
-                        _ = steps => continue,
-                        // A request that is cut off is repeated later under the same refund number.
-                        () = shutdown.cancelled() => return,
-                    }
+                    // A request that is cut off is repeated later under the same refund number.
+                    shutdown.run_until_cancelled(steps).await;
+                    continue;
                 }
                 Ok(_) => retry::varied(POLL_EVERY),
                 Err(error) => {
@@ -72,10 +67,7 @@ impl Refunder {
                     delay
                 }
             };
-            tokio::select! {
-                () = tokio::time::sleep(wait) => {}
-                () = shutdown.cancelled() => {}
-            }
+            shutdown.run_until_cancelled(tokio::time::sleep(wait)).await;
         }
     }
 
@@ -117,7 +109,7 @@ impl Refunder {
         client.log_step(OrderStep::Refund, &due.order_id, &format!("{refund_no}: {}", describe(due.step, &progress)));
         self.report(due, &progress);
         if self.record(refund_no, &progress).await && matches!(progress, RefundProgress::Succeeded(_)) {
-            self.metrics.refunds_arrived.inc();
+            self.gateways.metrics.refunds_arrived.inc();
         }
     }
 

@@ -7,7 +7,7 @@ use store::{ParkRecord, ParkedTable, StoreError};
 use time::OffsetDateTime;
 use tokio_util::sync::CancellationToken;
 
-use crate::call::retry_until::{Interrupted, RetryUntil};
+use crate::call::retry_until::RetryUntil;
 
 /// Moves messages from the parked queue into the table `parked`, where an operator can read them. In the queue, a
 /// message can only be read by taking it out, which hides it from others. A message is acknowledged after the database
@@ -99,7 +99,7 @@ impl ParkedRecorder {
 
     /// Opens the queue, works until the queue ends, and closes it.
     async fn session(&mut self, delays: &mut Delays) -> Result<(), String> {
-        if self.wait_for_table().await.is_err() {
+        if self.retry_until.retry("parked messages cannot be stored", |_| false, || self.table.ready()).await.is_err() {
             return Ok(());
         }
         let mut queue = ParkedQueue::open(&self.broker).await.map_err(|error| error.to_string())?;
@@ -107,11 +107,6 @@ impl ParkedRecorder {
         let ended = self.consume(&mut queue).await;
         queue.close().await;
         ended
-    }
-
-    async fn wait_for_table(&self) -> Result<(), Interrupted> {
-        let ready = || self.table.ready();
-        self.retry_until.retry("parked messages cannot be stored", |_| false, ready).await.map(drop)
     }
 
     async fn consume(&mut self, queue: &mut ParkedQueue) -> Result<(), String> {

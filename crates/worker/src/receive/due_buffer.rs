@@ -265,14 +265,11 @@ impl Drop for SessionBuffer {
     fn drop(&mut self) {
         let mut state = self.buffer.state();
         state.sessions.remove(&self.session);
-        let keys: Vec<MessageKey> =
-            state.messages.keys().filter(|(session, _)| *session == self.session).copied().collect();
         let before = state.orders;
-        for key in keys {
-            if let Some(held) = state.messages.remove(&key) {
-                state.orders -= held.open_orders;
-                state.bytes -= held.message.bytes();
-            }
+        let State { messages, orders, bytes, .. } = &mut *state;
+        for (_, held) in messages.extract_if(|(session, _), _| *session == self.session) {
+            *orders -= held.open_orders;
+            *bytes -= held.message.bytes();
         }
         self.buffer.held_orders.dec_by((before - state.orders) as i64);
     }

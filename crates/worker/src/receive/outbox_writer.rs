@@ -30,7 +30,7 @@ const WAIT_MAX: Duration = Duration::from_secs(30);
 /// remaining time. Halving to the end would make ever shorter rounds.
 const WAIT_WHOLE_MAX: Duration = Duration::from_secs(2);
 
-const TROUBLE: &str = "cannot put messages that left their lanes early back into the outbox";
+const PROBLEM: &str = "cannot put messages that left their lanes early back into the outbox";
 
 /// Returns true if a message left its lane too early.
 pub(crate) fn is_early(message: &TimeoutMessage, now: OffsetDateTime) -> bool {
@@ -54,10 +54,10 @@ impl OutboxWriter {
         let rows: Vec<EarlyTimeout> =
             messages.iter().filter_map(|message| outbox_rows(message, now)).flatten().collect();
         let is_final = |error: &StoreError| !matches!(error, StoreError::Unavailable(_));
-        let written = retry_until.retry(TROUBLE, is_final, || self.store.store.return_to_outbox(&rows)).await?;
+        let written = retry_until.retry(PROBLEM, is_final, || self.store.store.return_to_outbox(&rows)).await?;
         let time = written.unwrap_or_else(|error| {
             if let Some(more) = self.warnings.lets_through("cannot") {
-                tracing::error!(%error, more, "{TROUBLE}");
+                tracing::error!(%error, more, "{PROBLEM}");
             }
             None
         });

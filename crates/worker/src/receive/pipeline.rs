@@ -31,10 +31,7 @@ impl Pipeline {
             self.processor.clock = time.or(self.processor.clock);
             guard.begin_session();
             let prefetch = guard.prefetch(self.processor.limits.prefetch_max);
-            let opened = tokio::select! {
-                opened = self.open(prefetch) => opened,
-                () = retry_until.shutdown().cancelled() => break,
-            };
+            let Some(opened) = retry_until.shutdown().run_until_cancelled(self.open(prefetch)).await else { break };
             let (delays, error) = match opened {
                 Err(error) => (&mut connect_delays, error.to_string()),
                 Ok(session) => {

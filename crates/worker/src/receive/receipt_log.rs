@@ -9,36 +9,29 @@ pub(crate) struct ReceiptLog {
     warnings: Throttle,
 }
 
+const SETS_PRIORITY: &str = "a publisher sets a priority: on RabbitMQ 4 its messages overtake those of other foreign \
+    publishers, which arrive late";
+const SETS_DELIVERY_TIME: &str = "a publisher sets the header x-opt-delivery-time: RabbitMQ 4.4 and later also wait \
+    for that time, and its orders may close late";
+
 impl ReceiptLog {
     pub(crate) fn new(step_log: StepLog) -> Self {
         Self { step_log, warnings: Throttle::default() }
     }
 
     pub(crate) fn record(&self, messages: &[TimeoutMessage]) {
-        self.warn_of_priorities(messages);
-        self.warn_of_delivery_times(messages);
+        if let Some(app_id) = messages.iter().find_map(TimeoutMessage::overtaking_app_id) {
+            self.warn(app_id, app_id, SETS_PRIORITY);
+        }
+        if let Some(app_id) = messages.iter().find_map(TimeoutMessage::delaying_app_id) {
+            self.warn(&format!("delayed {app_id}"), app_id, SETS_DELIVERY_TIME);
+        }
         messages.iter().for_each(|message| self.record_receipt(message));
     }
 
-    fn warn_of_priorities(&self, messages: &[TimeoutMessage]) {
-        let Some(app_id) = messages.iter().find_map(TimeoutMessage::overtaking_app_id) else { return };
-        if let Some(more) = self.warnings.lets_through(app_id) {
-            tracing::warn!(
-                ?app_id,
-                more,
-                "a publisher sets a priority: on RabbitMQ 4 its messages overtake those of other foreign publishers, which arrive late"
-            );
-        }
-    }
-
-    fn warn_of_delivery_times(&self, messages: &[TimeoutMessage]) {
-        let Some(app_id) = messages.iter().find_map(TimeoutMessage::delaying_app_id) else { return };
-        if let Some(more) = self.warnings.lets_through(&format!("delayed {app_id}")) {
-            tracing::warn!(
-                ?app_id,
-                more,
-                "a publisher sets the header x-opt-delivery-time: RabbitMQ 4.4 and later also wait for that time, and its orders may close late"
-            );
+    fn warn(&self, key: &str, app_id: &str, warning: &str) {
+        if let Some(more) = self.warnings.lets_through(key) {
+            tracing::warn!(?app_id, more, "{warning}");
         }
     }
 

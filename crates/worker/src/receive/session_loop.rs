@@ -70,14 +70,13 @@ impl<'a> SessionLoop<'a> {
 
     async fn receive_and_process(&mut self) -> SessionResult {
         let mut linger = Duration::ZERO;
-        let shutdown = self.processor.context.retry_until.shutdown().clone();
+        let retry_until = self.processor.context.retry_until.clone();
         loop {
-            if let Some(wait) = self.processor.handler.pause_needed() {
-                // One batch after each wait is enough to find out whether the server works again.
-                tokio::select! {
-                    () = tokio::time::sleep(wait) => {}
-                    () = shutdown.cancelled() => return SessionResult::Shutdown,
-                }
+            // One batch after each wait is enough to find out whether the server works again.
+            if let Some(wait) = self.processor.handler.pause_needed()
+                && retry_until.sleep(wait).await.is_err()
+            {
+                return SessionResult::Shutdown;
             }
             let messages = match self.receive(linger).await {
                 Ok(messages) => messages,
@@ -91,7 +90,7 @@ impl<'a> SessionLoop<'a> {
             let limit = self.buffer_limit();
             let done = match self.processor.process(messages, &mut self.buffer, &mut self.forward, limit).await {
                 Ok(done) => done,
-                Err(Interrupted) if shutdown.is_cancelled() => return SessionResult::Shutdown,
+                Err(Interrupted) if retry_until.shutdown().is_cancelled() => return SessionResult::Shutdown,
                 Err(Interrupted) => {
                     return SessionResult::Broken("a batch took too long and returns to the queue".to_owned());
                 }
@@ -111,7 +110,7 @@ impl<'a> SessionLoop<'a> {
         }
     }
 
-    /// Waits for work and returns received messages. The result is empty if the work is elsewhere: buffered orders are
+    /// Waits for work and returns received messages. The result is empty if there is other work: buffered orders are
     /// due, buffered messages are settled, or messages are ready to be forwarded.
     async fn receive(&mut self, linger: Duration) -> Result<Vec<TimeoutMessage>, SessionResult> {
         let BatchProcessor { kind, buffer, limits, context, clock, .. } = &*self.processor;

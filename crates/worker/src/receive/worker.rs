@@ -17,7 +17,6 @@ use super::receipt_log::ReceiptLog;
 use crate::call::retry_until::RetryUntil;
 use crate::gateway::gateway_queries::GATEWAY_TIME_MAX;
 use crate::gateway::gateways::Gateways;
-use crate::metrics::WorkerMetrics;
 use crate::resolve::handler::{Context, Handler};
 use crate::resolve::order_source::OrderSource;
 use crate::resolve::resolver::Resolver;
@@ -32,7 +31,6 @@ pub struct Worker {
     lanes: Lanes,
     gateways: Gateways,
     settings: PipelineSettings,
-    metrics: WorkerMetrics,
 }
 
 /// Maximum number of orders in a batch of a pipeline that queries gateways. Such batches stay in memory for long.
@@ -61,14 +59,7 @@ impl Worker {
         gateways: Gateways,
         settings: PipelineSettings,
     ) -> Self {
-        let metrics = gateways.metrics();
-        Self { broker, store, timers, lanes, gateways, settings, metrics }
-    }
-
-    /// Returns the worker's metrics, which stay up to date while it runs.
-    #[must_use]
-    pub fn metrics(&self) -> WorkerMetrics {
-        self.metrics.clone()
+        Self { broker, store, timers, lanes, gateways, settings }
     }
 
     /// Runs all pipelines until `shutdown`. Each then finishes its current batch; a batch that waits for a gateway
@@ -78,7 +69,7 @@ impl Worker {
     /// [`JoinError`] if a pipeline panicked. The other pipelines are stopped, and the broker delivers all
     /// unacknowledged messages again.
     pub async fn run(self, shutdown: CancellationToken) -> Result<(), JoinError> {
-        let retry_until = RetryUntil::until_shutdown(shutdown, self.metrics.waits.clone());
+        let retry_until = RetryUntil::until_shutdown(shutdown, self.gateways.metrics.waits.clone());
         let mut tasks = JoinSet::new();
         for kind in TimeoutKind::ALL {
             for pipeline in self.pipelines(kind, &retry_until) {
@@ -109,7 +100,7 @@ impl Worker {
             processor: self.processor(kind, shard, Arc::clone(&handler), buffer, retry_until),
         };
         let shards = self.lanes.shards();
-        let buffer = || DueBuffer::new(self.metrics.held_orders.clone());
+        let buffer = || DueBuffer::new(self.gateways.metrics.held_orders.clone());
         let buffers: Vec<(Shard, DueBuffer)> = shards.iter().map(|shard| (shard, buffer())).collect();
         let own = buffers.iter().cycle().take(count.max(shards.count()));
         let own = own.map(|(shard, buffer)| pipeline(*shard, buffer.clone(), false));
@@ -136,7 +127,7 @@ impl Worker {
             kind,
             handler,
             publisher: FollowUpPublisher::new(publisher, self.lanes.clone(), shard, self.gateways.step_log()),
-            outbox: OutboxWriter::new(self.store.clone(), self.metrics.clone()),
+            outbox: OutboxWriter::new(self.store.clone(), self.gateways.metrics.clone()),
             buffer,
             limits: self.limits(kind),
             context: Context {
@@ -145,7 +136,7 @@ impl Worker {
                 retry_until: retry_until.clone(),
                 gateway_time_max: GATEWAY_TIME_MAX,
             },
-            metrics: self.metrics.clone(),
+            metrics: self.gateways.metrics.clone(),
             clock: None,
         }
     }

@@ -7,7 +7,7 @@ use trace::Throttle;
 /// Time between two steps of the search that runs ahead.
 const AHEAD_EVERY: Duration = Duration::from_secs(1);
 
-/// Minimum pause of the search that looks behind, and its pause as a multiple of the time that it took.
+/// Minimum pause of the search that runs behind, and its pause as a multiple of the time that it took.
 const BEHIND_EVERY: Duration = Duration::from_secs(5);
 const REST_FACTOR: u32 = 50;
 

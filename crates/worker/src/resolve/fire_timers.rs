@@ -1,4 +1,4 @@
-//! The way of a batch of due timers: load, decide, fire.
+//! The path of a batch of due timers: load, decide, fire.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -85,7 +85,7 @@ impl SharedTimers {
             let fired = writes.call(&requests, |request| &request.id, batch.settled.time, fire).await?;
             for (id, reply) in fired.items {
                 if let ItemReply::Done(FiredTimer { lateness }) = &reply {
-                    self.metrics.record_firing(id.kind(), *lateness);
+                    self.metrics.timer_lateness.observe(id.kind(), *lateness);
                 }
                 batch.take_reply(id, reply, now, |_| Some(Outcome::Fired));
             }

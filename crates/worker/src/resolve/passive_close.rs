@@ -7,7 +7,7 @@ use std::time::Duration;
 use moka::sync::Cache;
 use order::{Attempts, OrderId};
 use store::Actor;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tracing::Span;
 
@@ -27,10 +27,8 @@ use crate::outcome::Outcome;
 #[derive(Clone)]
 pub struct PassiveClose {
     resolver: Arc<Resolver>,
-    by: Actor,
     retry_until: RetryUntil,
     metrics: WorkerMetrics,
-    permits: Arc<Semaphore>,
     /// Orders that are being settled. Dropping the sender notifies the receivers of the end.
     in_progress: Arc<Mutex<HashMap<OrderId, watch::Receiver<()>>>>,
     /// Orders that could not be settled a moment ago. They are skipped, so that repeated requests do not query the
@@ -56,10 +54,8 @@ impl PassiveClose {
         let metrics = gateways.metrics();
         Self {
             resolver: Arc::new(Resolver::new(store, gateways, OrderSource::Request, UnknownOrders::default())),
-            by: Actor::on_timeout("passive"),
             retry_until: RetryUntil::until_shutdown(shutdown, metrics.waits.clone()),
             metrics,
-            permits: Arc::new(Semaphore::new(IN_PROGRESS_MAX)),
             in_progress: Arc::default(),
             failed: Cache::builder().max_capacity(FAILED_MAX).time_to_live(FAILED_FOR).build(),
         }
@@ -82,21 +78,21 @@ impl PassiveClose {
         if let Some(ended) = in_progress.get(id) {
             return Some(ended.clone());
         }
-        // The request of a person is always tried.
-        if by.is_none() && self.failed.contains_key(id) {
+        // An operator's request is tried even after a recent failure.
+        if in_progress.len() >= IN_PROGRESS_MAX || (by.is_none() && self.failed.contains_key(id)) {
             return None;
         }
-        let permit = Arc::clone(&self.permits).try_acquire_owned().ok()?;
+
         let (end, ended) = watch::channel(());
         in_progress.insert(id.clone(), ended.clone());
         drop(in_progress);
         let context = Context {
-            by: by.unwrap_or_else(|| self.by.clone()),
+            by: by.unwrap_or_else(|| Actor::on_timeout("passive")),
             trace: trace::onward(&Span::current(), &[]),
             retry_until: self.retry_until.within(TIME_MAX),
             gateway_time_max: GATEWAY_TIME_MAX,
         };
-        let guard = InProgress { passive: self.clone(), id: id.clone(), end, permit };
+        let guard = InProgress { passive: self.clone(), id: id.clone(), _end: end };
         tokio::spawn(self.clone().settle(id.clone(), context, guard));
         Some(ended)
     }
@@ -118,12 +114,10 @@ impl PassiveClose {
 }
 
 /// Guard that removes an order from those in progress when it is dropped, even after a panic.
-#[expect(dead_code, reason = "end and permit act when they are dropped")]
 struct InProgress {
     passive: PassiveClose,
     id: OrderId,
-    end: watch::Sender<()>,
-    permit: OwnedSemaphorePermit,
+    _end: watch::Sender<()>,
 }
 
 impl Drop for InProgress {

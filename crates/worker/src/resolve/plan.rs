@@ -8,7 +8,6 @@ use order::{
     Attempts, Deadline, Decision, GatewayReport, OrderId, OrderStatus, ParkReason, PaymentFacts, Retry, RetryReason,
     Verdict, decide,
 };
-use retry::Policy;
 use store::{CloseRequest, Hold, ItemReply, LoadedOrder, Payment, TradeNote, UnmatchedPayment};
 use time::OffsetDateTime;
 
@@ -54,26 +53,15 @@ pub(crate) struct Plan {
 pub(crate) struct PlanRules {
     pub(crate) source: OrderSource,
     unknown: UnknownOrders,
-    attempts_max: u32,
-    back_off: Policy,
-    unavailable_delay: Duration,
-    /// Time after its deadline during which an order may wait for a customer without spending attempts.
-    later_max: Duration,
+    gateways: GatewaySettings,
     trades: TradeRules,
 }
 
 impl PlanRules {
     pub(crate) fn new(source: OrderSource, gateways: &GatewaySettings, unknown: UnknownOrders) -> Self {
         let (look_again_after, payable_for) = (gateways.look_again_after, gateways.rules.payable_for);
-        Self {
-            source,
-            unknown,
-            attempts_max: gateways.attempts_max,
-            back_off: gateways.back_off,
-            unavailable_delay: gateways.unavailable_delay,
-            later_max: gateways.later_max,
-            trades: TradeRules { source, look_again_after, payable_for },
-        }
+        let trades = TradeRules { source, look_again_after, payable_for };
+        Self { source, unknown, gateways: gateways.clone(), trades }
     }
 
     /// Plans the next steps for these orders, given the answers of gateways and the order store's time.
@@ -83,16 +71,11 @@ impl PlanRules {
             match order.reply {
                 ItemReply::Done(loaded) => self.plan_order(order, Some(loaded), answers, now, &mut plan),
                 ItemReply::Unknown => self.plan_order(order, None, answers, now, &mut plan),
-                ItemReply::Refused(detail) => {
-                    plan.end(order.id, parked(ParkReason::UnreadableOrder, detail.clone()));
-                }
+                ItemReply::Refused(detail) => plan.end(order.id, parked(ParkReason::UnreadableOrder, detail.clone())),
                 ItemReply::Locked(why) => {
                     plan.end(order.id, Outcome::reload_when_unlocked(order.attempts, why.clone(), now))
                 }
-                ItemReply::Later(wait) => {
-                    let when = RetryTime::at(now + *wait);
-                    plan.end(order.id, Outcome::ReloadLater { attempts: order.attempts.clone(), when });
-                }
+                ItemReply::Later(wait) => plan.end(order.id, Outcome::reload_at(order.attempts, now + *wait)),
                 ItemReply::Changed => plan.reload.push(order.id.clone()),
             }
         }
@@ -117,15 +100,15 @@ impl PlanRules {
         let facts = loaded.map(|loaded| &loaded.facts);
         let all_answers = answers.of_order(id);
         let answers: Vec<&TradeAnswer> = all_answers.iter().filter(|answer| answer.applies_to(facts)).collect();
-        let heard: Vec<GatewayReport<'_>> = answers.iter().map(|answer| answer.to_heard()).collect();
+        let reports: Vec<GatewayReport<'_>> = answers.iter().map(|answer| answer.report()).collect();
         // If the shop has returned the money of an order that has ended, nobody needs to decide anything.
-        let needs_person = |payment: &UnmatchedPayment| {
+        let needs_operator = |payment: &UnmatchedPayment| {
             !payment.money.is_returned() || facts.is_some_and(|facts| facts.status == OrderStatus::Pending)
         };
-        plan.unmatched.extend(answers.iter().filter_map(|answer| answer.unmatched_payment()).filter(needs_person));
+        plan.unmatched.extend(answers.iter().filter_map(|answer| answer.unmatched_payment()).filter(needs_operator));
         let notes = answers.iter().filter_map(|answer| answer.note());
-        match (decide(facts, &heard, now), loaded) {
-            (Decision::Unknown, _) | (_, None) => plan.end(id, self.unknown_order(order, &heard, now)),
+        match (decide(facts, &reports, now), loaded) {
+            (Decision::Unknown, _) | (_, None) => plan.end(id, self.unknown_order(order, &reports, now)),
             (Decision::Close(deadline), Some(loaded)) => self.close(id, deadline, loaded, &answers, now, plan),
             (Decision::Pay(paid, receipt), _) => {
                 plan.pay.push(payment_of(id, &paid.gateway, &paid.trade_no, receipt.clone()));
@@ -141,7 +124,7 @@ impl PlanRules {
             }
             (Decision::Hold(why), Some(LoadedOrder { facts, .. })) => {
                 plan.notes.extend(notes);
-                let (when, attempts) = (RetryTime::at(now + self.unavailable_delay), order.attempts.clone());
+                let (when, attempts) = (RetryTime::at(now + self.gateways.unavailable_delay), order.attempts.clone());
                 plan.rechecks.push(Recheck { id: id.clone(), deadline: facts.deadline, attempts, when });
                 plan.end(id, Outcome::Held(why.to_owned()));
             }
@@ -151,9 +134,9 @@ impl PlanRules {
                 plan.rechecks.extend(recheck);
                 plan.end(id, Outcome::Unchanged);
             }
-            (Decision::Wait(_), Some(loaded)) if self.looks_at_trades(loaded, all_answers) => {
-                let look = |payment| TradeQuery { closes: false, ..trade_query(id, loaded, payment, now) };
-                plan.queries.push((id.clone(), loaded.facts.payable().map(look).collect()));
+            (Decision::Wait(_), Some(loaded)) if self.queries_extended_order(loaded, all_answers) => {
+                let query = |payment| TradeQuery { closes: false, ..trade_query(id, loaded, payment, now) };
+                plan.queries.push((id.clone(), loaded.facts.payable().map(query).collect()));
             }
             // An order without a deadline needs no message. One is sent when the order gets a deadline.
             (Decision::Wait(deadline), Some(loaded)) => {
@@ -169,7 +152,7 @@ impl PlanRules {
 
     /// Returns true if the gateways are to be queried about an order that has time left. The sweep finds only those that
     /// were extended: a gateway may have closed a trade before, and the customer needs to know.
-    fn looks_at_trades(&self, loaded: &LoadedOrder, answers: &[TradeAnswer]) -> bool {
+    fn queries_extended_order(&self, loaded: &LoadedOrder, answers: &[TradeAnswer]) -> bool {
         self.source == OrderSource::SweepGateway && answers.is_empty() && loaded.facts.payable().next().is_some()
     }
 
@@ -194,9 +177,9 @@ impl PlanRules {
         let Retry { at, counts, why } = retry;
         // Waiting for a customer costs no attempts, up to a limit.
         let waited = now - deadline.instant();
-        let counts = counts || waited > self.later_max;
+        let counts = counts || waited > self.gateways.later_max;
         let attempts = if counts { order.attempts.clone().plus(now, &why) } else { order.attempts.clone() };
-        if attempts.made >= self.attempts_max {
+        if attempts.made >= self.gateways.attempts_max {
             let detail = format!("{} attempts to clarify its payment had no result; the last: {why}", attempts.made);
             plan.end(order.id, parked(ParkReason::PaymentUnknown, detail));
             return;
@@ -204,19 +187,19 @@ impl PlanRules {
         let when = match at {
             // The longer a customer takes to pay, the less often the trade is queried.
             Some(at) if !counts && matches!(why, RetryReason::UserPaying | RetryReason::Authorized) => {
-                let pause = Duration::try_from(waited / 10).unwrap_or_default().min(self.back_off.max);
+                let pause = Duration::try_from(waited / 10).unwrap_or_default().min(self.gateways.back_off.max);
                 RetryTime::at(at.max(now + pause))
             }
             Some(at) if !counts => RetryTime::at(at),
             // The order waits for the given time and for its back-off, whichever ends later.
-            at => RetryTime { not_before: at.unwrap_or(now), back_off: self.back_off.nominal(attempts.made) },
+            at => RetryTime { not_before: at.unwrap_or(now), back_off: self.gateways.back_off.nominal(attempts.made) },
         };
         plan.rechecks.push(Recheck { id: order.id.clone(), deadline, attempts, when });
         plan.end(order.id, Outcome::Retried(why));
     }
 
-    fn unknown_order(&self, order: &DueOrder<'_>, heard: &[GatewayReport<'_>], now: OffsetDateTime) -> Outcome {
-        let transaction_id = heard.iter().find_map(|heard| match heard.verdict {
+    fn unknown_order(&self, order: &DueOrder<'_>, reports: &[GatewayReport<'_>], now: OffsetDateTime) -> Outcome {
+        let transaction_id = reports.iter().find_map(|report| match report.verdict {
             Verdict::Paid(receipt) => Some(&receipt.transaction_id),
             _ => None,
         });

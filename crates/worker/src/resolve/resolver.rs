@@ -1,4 +1,4 @@
-//! The way of a batch from order IDs to outcomes, in rounds: load, plan, query gateways, write. If most orders of the
+//! The path of a batch from order IDs to outcomes, in rounds: load, plan, query gateways, write. If most orders of the
 //! last batch needed no decision, this one is first closed without being loaded.
 
 mod order_progress;
@@ -8,8 +8,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use order::{Attempts, OrderId, ParkReason, TimeoutId};
-use store::{ClosedOrder, ItemReply, PaymentOutcome, Reply, ServerTime, StoreError, TradeNote, UnmatchedPayment};
+use store::{ClosedOrder, ItemReply, PaymentOutcome, Reply, ServerTime, StoreError, UnmatchedPayment};
 
 use self::order_progress::OrderProgress;
 use super::batch_progress::BatchProgress;
@@ -22,8 +23,7 @@ use crate::call::failure_history::Fault;
 use crate::call::isolate_failures::{FailureIsolator, is_about_orders};
 use crate::call::retry_until::{Interrupted, RetryUntil};
 use crate::gateway::gateways::Gateways;
-use crate::metrics::WorkerMetrics;
-use crate::outcome::{BatchOutcome, Outcome, RetryTime};
+use crate::outcome::{BatchOutcome, Outcome};
 
 /// `Resolver` settles orders with the order store and their payment gateways.
 #[derive(Clone)]
@@ -31,13 +31,12 @@ pub(crate) struct Resolver {
     store: SharedStore,
     gateways: Gateways,
     rules: PlanRules,
-    metrics: WorkerMetrics,
     warnings: trace::Throttle,
     /// Until then, batches are closed without being loaded, because most orders need no decision.
     skips_load_until: Arc<Mutex<Option<Instant>>>,
 }
 
-/// Time after which a batch is loaded again. Only a load tells the order store's exact time, by which pipelines wait for
+/// Time after which a batch is loaded again. Only a load returns the order store's exact time, by which pipelines wait for
 /// deadlines.
 const SKIP_LOAD_MAX: Duration = Duration::from_secs(10);
 
@@ -72,7 +71,6 @@ impl Resolver {
         Self {
             store: store.clone(),
             rules: PlanRules::new(source, &gateways.settings, unknown),
-            metrics: gateways.metrics(),
             warnings: trace::Throttle::default(),
             gateways: gateways.clone(),
             skips_load_until: Arc::default(),
@@ -109,12 +107,16 @@ impl Resolver {
             for (id, reply) in unrecorded {
                 progress.batch.take_reply(id, reply, loaded.time.now(), |()| None);
             }
-            self.record_notes(&notes, retry_until).await?;
+            // Without the notes, the gateways are queried again. Nothing else is lost.
+            let record = || self.store.store.record_trade_notes(&notes);
+            record_or_log(retry_until, "the answers of gateways cannot be recorded", record).await?;
         }
-        self.record_obstacles(&progress.batch.settled, retry_until).await?;
-        self.learn(&progress.batch);
+        let obstacles = progress.batch.settled.obstacles();
+        let record = || self.store.store.record_obstacles(&obstacles);
+        record_or_log(retry_until, "the reasons why orders stay open cannot be recorded", record).await?;
+        self.update_skips_load(&progress.batch);
         self.log_outcomes(&progress.batch);
-        self.metrics.count(progress.batch.settled.outcomes.values());
+        self.gateways.metrics.count(progress.batch.settled.outcomes.values());
         Ok(progress.batch.settled)
     }
 
@@ -137,7 +139,7 @@ impl Resolver {
     }
 
     /// Decides whether the next batch is first closed without being loaded.
-    fn learn(&self, batch: &BatchProgress<'_, OrderId>) {
+    fn update_skips_load(&self, batch: &BatchProgress<'_, OrderId>) {
         let outcomes = &batch.settled.outcomes;
         let closed = outcomes.values().filter(|outcome| **outcome == Outcome::Closed).count();
         let needs_load = self.rules.source != OrderSource::PaymentQueue || !self.store.store.can_close_due();
@@ -201,10 +203,7 @@ impl Resolver {
                     if history.is_every_order_failing() {
                         history.hold_back(&format!("all orders stay unchanged: {detail}"));
                     }
-                    Outcome::ReloadLater {
-                        attempts: progress.batch.attempts(&id).clone(),
-                        when: RetryTime::at(now + delay),
-                    }
+                    Outcome::reload_at(progress.batch.attempts(&id), now + delay)
                 }
             };
             progress.batch.end(id, outcome);
@@ -252,7 +251,7 @@ impl Resolver {
         self.take_closes(Reply { time, ..closed }, progress);
         let now = time.now();
         for (id, reply) in paid.items {
-            self.metrics.revived.inc_by((reply == ItemReply::Done(PaymentOutcome::Revived)).into());
+            self.gateways.metrics.revived.inc_by((reply == ItemReply::Done(PaymentOutcome::Revived)).into());
             progress.take_payment_reply(id, reply, &plan.pay, now);
         }
         Ok(())
@@ -269,32 +268,12 @@ impl Resolver {
     }
 
     fn count_close(&self, id: &OrderId, closed: &ClosedOrder) {
-        self.metrics.record_close(closed.lateness);
+        self.gateways.metrics.close_lateness.observe(closed.lateness);
         if let Some(skus) = &closed.without_stock
             && self.warnings.lets_through("without stock").is_some()
         {
             tracing::warn!(order = %id, skus, "an order was closed, but some of its stock was not returned: the SKU does not exist, or the quantity is null");
         }
-    }
-
-    async fn record_notes(&self, notes: &[TradeNote], retry_until: &RetryUntil) -> Result<(), Interrupted> {
-        const PROBLEM: &str = "the answers of gateways cannot be recorded";
-        let record = || self.store.store.record_trade_notes(notes);
-        if let Err(error) = retry_until.retry(PROBLEM, is_about_orders, record).await? {
-            // Without the notes, the gateways are queried again. Nothing else is lost.
-            tracing::error!(%error, "{PROBLEM}");
-        }
-        Ok(())
-    }
-
-    async fn record_obstacles(&self, settled: &BatchOutcome, retry_until: &RetryUntil) -> Result<(), Interrupted> {
-        const PROBLEM: &str = "the reasons why orders stay open cannot be recorded";
-        let obstacles = settled.obstacles();
-        let record = || self.store.store.record_obstacles(&obstacles);
-        if let Err(error) = retry_until.retry(PROBLEM, is_about_orders, record).await? {
-            tracing::error!(%error, "{PROBLEM}");
-        }
-        Ok(())
     }
 
     /// Logs the outcomes that an operator may have to act on.
@@ -317,15 +296,22 @@ impl Resolver {
             tracing::error!(orders = orders.len(), %example, %reason, detail, "orders are parked; an operator must review them");
         }
         for (why, orders) in held.into_iter().filter(|(why, _)| self.warnings.lets_through(why).is_some()) {
-            let example = orders.first().map_or("", |id| id.as_str());
-            tracing::warn!(
-                orders = orders.len(),
-                example,
-                why,
-                "orders wait because their payment gateway is unavailable"
-            );
+            let (example, orders) = (orders[0].as_str(), orders.len());
+            tracing::warn!(orders, example, why, "orders wait because their payment gateway is unavailable");
         }
     }
+}
+
+/// Retries `record` while the order store is unavailable. Other errors are only logged, because no outcome depends on it.
+async fn record_or_log<'a>(
+    retry_until: &RetryUntil,
+    problem: &str,
+    record: impl Fn() -> BoxFuture<'a, Result<(), StoreError>>,
+) -> Result<(), Interrupted> {
+    if let Err(error) = retry_until.retry(problem, is_about_orders, record).await? {
+        tracing::error!(%error, "{problem}");
+    }
+    Ok(())
 }
 
 #[cfg(test)]

@@ -24,11 +24,10 @@ pub struct SharedTimers {
     pub(super) loads: FailureHistory<TimerId>,
     pub(super) writes: FailureHistory<TimerId>,
     commands: FailureHistory<TimerId>,
-
     /// Kinds of timers that may fire. `None` means every kind.
     expected_kinds: Option<Arc<BTreeSet<String>>>,
-    pub(super) metrics: WorkerMetrics,
-    pub(super) retry_until: RetryUntil,
+    pub(crate) metrics: WorkerMetrics,
+    pub(crate) retry_until: RetryUntil,
     /// Permits for timers that are fired at the request of a client.
     pub(super) requests: Arc<Semaphore>,
 }
@@ -56,7 +55,6 @@ impl SharedTimers {
             loads: FailureHistory::default(),
             writes: FailureHistory::default(),
             commands: FailureHistory::default(),
-
             expected_kinds: expected_kinds.map(Arc::new),
             metrics,
         }

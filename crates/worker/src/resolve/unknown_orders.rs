@@ -36,7 +36,7 @@ impl UnknownOrders {
         if attempts.made >= self.attempts_max {
             return Outcome::Parked { reason, detail: detail.to_owned() };
         }
-        let when = RetryTime::backed_off(now, self.back_off.nominal(attempts.made));
+        let when = RetryTime { not_before: now, back_off: self.back_off.nominal(attempts.made) };
         Outcome::ReloadLater { attempts, when }
     }
 }

@@ -51,7 +51,7 @@ impl Sweep {
     ) -> Self {
         let metrics = gateways.metrics();
         let orders = OrderSweep::new(store, gateways, shutdown.clone());
-        let timers = TimerSweep::new(timers, settings.keep_timers, metrics.clone(), shutdown.clone());
+        let timers = TimerSweep::new(timers, settings.keep_timers);
         Self { client, orders, timers, settings, metrics, warnings: Throttle::default(), shutdown }
     }
 
@@ -106,9 +106,6 @@ impl Sweep {
     }
 
     async fn pause(&self) {
-        tokio::select! {
-            () = tokio::time::sleep(retry::varied(self.settings.every)) => {}
-            () = self.shutdown.cancelled() => {}
-        }
+        self.shutdown.run_until_cancelled(tokio::time::sleep(retry::varied(self.settings.every))).await;
     }
 }

@@ -3,20 +3,15 @@ use std::time::{Duration, Instant};
 
 use order::{Attempts, TimerId};
 use store::{PageRequest, StoreError};
-use tokio_util::sync::CancellationToken;
 
 use super::incomplete_round::{IncompleteRound, SERVER_WAIT_MAX};
 use super::sweep_back_off::SweepBackOff;
-use crate::call::retry_until::RetryUntil;
-use crate::metrics::WorkerMetrics;
 use crate::outcome::Outcome;
 use crate::resolve::shared_timers::SharedTimers;
 
 /// `TimerSweep` fires timers that are past their time, in rounds over all of them, and deletes old ones.
 pub(crate) struct TimerSweep {
     timers: SharedTimers,
-    retry_until: RetryUntil,
-    metrics: WorkerMetrics,
     back_off: SweepBackOff<TimerId>,
     /// Time for which timers are kept after they have fired or were cancelled.
     keep_ended: Duration,
@@ -27,14 +22,8 @@ const DELETE_BATCH_TIMERS: usize = 1_000;
 const DELETED_TIMERS_MAX: usize = 100_000;
 
 impl TimerSweep {
-    pub(crate) fn new(
-        timers: SharedTimers,
-        keep_ended: Duration,
-        metrics: WorkerMetrics,
-        shutdown: CancellationToken,
-    ) -> Self {
-        let retry_until = RetryUntil::until_shutdown(shutdown, metrics.waits.clone());
-        Self { timers, retry_until, metrics, back_off: SweepBackOff::default(), keep_ended }
+    pub(crate) fn new(timers: SharedTimers, keep_ended: Duration) -> Self {
+        Self { timers, back_off: SweepBackOff::default(), keep_ended }
     }
 
     /// Fires all timers that fell due longer ago than `grace`, and deletes old ones. Before each page, `check_lock`
@@ -50,7 +39,7 @@ impl TimerSweep {
         loop {
             check_lock().await.map_err(IncompleteRound::LockLost)?;
             let request = PageRequest { grace, after, orders_max: timers_max };
-            let retry_until = self.retry_until.within(SERVER_WAIT_MAX);
+            let retry_until = self.timers.retry_until.within(SERVER_WAIT_MAX);
             let load = || self.timers.timers.overdue(&request);
             let page = retry_until.retry("timers past their time cannot be looked up", |_| false, load).await?;
             let Ok(page) = page else { return Ok(()) };
@@ -83,7 +72,7 @@ impl TimerSweep {
                 _ => self.back_off.delay(id, now),
             }
         }
-        self.metrics.timers_rescued.inc_by(rescued);
+        self.timers.metrics.timers_rescued.inc_by(rescued);
         if rescued > 0 {
             tracing::warn!(timers = rescued, "the sweep has fired timers whose messages did not arrive in time");
         }
@@ -91,7 +80,7 @@ impl TimerSweep {
 
     fn report_delayed(&self) {
         let timers = self.back_off.len();
-        self.metrics.sweep_stuck_timers.set(i64::try_from(timers).unwrap_or(i64::MAX));
+        self.timers.metrics.sweep_stuck_timers.set(i64::try_from(timers).unwrap_or(i64::MAX));
         if let Some(example) = self.back_off.example() {
             tracing::warn!(timers, %example, "timers are past their time and cannot be fired; `overdue timer show` shows the reason");
         }
@@ -102,7 +91,7 @@ impl TimerSweep {
         check_lock: impl Fn() -> F,
     ) -> Result<(), IncompleteRound> {
         for _ in 0..DELETED_TIMERS_MAX / DELETE_BATCH_TIMERS {
-            let retry_until = self.retry_until.within(SERVER_WAIT_MAX);
+            let retry_until = self.timers.retry_until.within(SERVER_WAIT_MAX);
             let delete = || self.timers.timers.delete_ended(self.keep_ended, DELETE_BATCH_TIMERS);
             let is_answer = |error: &StoreError| !matches!(error, StoreError::Unavailable(_));
             match retry_until.retry("old timers cannot be deleted", is_answer, delete).await? {

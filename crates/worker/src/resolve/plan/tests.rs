@@ -167,7 +167,11 @@ fn an_order_without_a_clear_answer_is_parked_after_sixty_attempts_with_growing_d
         let plan = plan_answered(unclear(), made);
         let (recheck, outcome) = only_recheck(&plan);
         assert_eq!(recheck.attempts.made, made + 1);
-        assert_eq!(recheck.when, RetryTime::backed_off(now(), Duration::from_secs(back_off_s)), "after {made}");
+        assert_eq!(
+            recheck.when,
+            RetryTime { not_before: now(), back_off: Duration::from_secs(back_off_s) },
+            "after {made}"
+        );
         assert_eq!(outcome, &Outcome::Retried(RetryReason::Unclear("timeout".to_owned())));
     }
     assert_eq!(parked_for(&plan_answered(unclear(), 59)), ParkReason::PaymentUnknown);
@@ -368,7 +372,10 @@ fn an_unknown_order_is_loaded_again_and_then_parked() {
     for (made, back_off_s) in [(0, 1), (3, 8)] {
         let plan = plan(OrderSource::PaymentQueue, &ItemReply::Unknown, made, None);
         let Outcome::ReloadLater { attempts, when } = ended(&plan) else { panic!("{plan:?}") };
-        assert_eq!((attempts.made, when), (made + 1, &RetryTime::backed_off(now(), Duration::from_secs(back_off_s))));
+        assert_eq!(
+            (attempts.made, when),
+            (made + 1, &RetryTime { not_before: now(), back_off: Duration::from_secs(back_off_s) })
+        );
     }
     assert_eq!(parked_for(&plan(OrderSource::PaymentQueue, &ItemReply::Unknown, 4, None)), ParkReason::UnknownOrder);
 
@@ -382,7 +389,7 @@ fn an_unknown_order_is_loaded_again_and_then_parked() {
 fn locked_and_delayed_orders_are_loaded_again() {
     let locked = plan(OrderSource::PaymentQueue, &ItemReply::Locked("in use".to_owned()), 1, None);
     let Outcome::ReloadLater { attempts, when } = ended(&locked) else { panic!("{locked:?}") };
-    assert_eq!((attempts.made, *when), (2, RetryTime::backed_off(now(), Duration::from_secs(2))));
+    assert_eq!((attempts.made, *when), (2, RetryTime { not_before: now(), back_off: Duration::from_secs(2) }));
     let locked = plan(OrderSource::PaymentQueue, &ItemReply::Locked("in use".to_owned()), 31, None);
     assert_eq!(parked_for(&locked), ParkReason::StaysLocked);
 

@@ -83,10 +83,10 @@ impl TradeRules {
             };
             let recorded = facts.payments.iter().find(|payment| payment.is_of_trade(queried));
             let first_missed_at = recorded.and_then(|payment| payment.not_found_at).unwrap_or(now);
-            let next_look_at = first_missed_at + self.look_again_after;
+            let recheck_due_at = first_missed_at + self.look_again_after;
             // The time of the query counts, because the trade may have appeared between query and answer.
-            let has_looked_again = next_look_at <= *queried_at;
-            if has_looked_again && payable_until <= *queried_at {
+            let is_rechecked = recheck_due_at <= *queried_at;
+            if is_rechecked && payable_until <= *queried_at {
                 // `Absent` is not recorded for a trade that counts as created, so such a trade is recorded as gone: the
                 // gateway denies it, or nobody has scanned its code.
                 let is_created = matches!(answer.verdict, Verdict::Person { .. }) || queried.prepay == Prepay::Created;
@@ -94,8 +94,8 @@ impl TradeRules {
                 continue;
             }
             notes.push(answer.note_finding(TradeFinding::NotFound));
-            if !has_looked_again {
-                recheck_at = recheck_at.max(Some(next_look_at));
+            if !is_rechecked {
+                recheck_at = recheck_at.max(Some(recheck_due_at));
             }
         }
         let recheck =

@@ -24,7 +24,6 @@ pub(crate) struct OrderProgress<'a> {
     pub(crate) round: u32,
     /// Start of the round.
     pub(crate) start: CallStart,
-
     /// Back-off between rounds.
     pub(crate) delays: Delays,
 }
@@ -42,7 +41,6 @@ impl<'a> OrderProgress<'a> {
             queries: GatewayQueries::new(gateways, gateway_time_max),
             round: 0,
             start,
-
             delays: SHORT_BACK_OFF.delays(),
         }
     }

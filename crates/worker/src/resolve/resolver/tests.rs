@@ -3,7 +3,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use order::{OrderStatus, RetryReason, TradeState};
 use payment::{GatewayFault, PaymentGateway};
-use store::{LoadedOrder, OrderStore, PaymentOutcome, TradeFinding};
+use store::{LoadedOrder, OrderStore, PaymentOutcome, TradeFinding, TradeNote};
 use tokio_util::sync::CancellationToken;
 
 use super::*;
