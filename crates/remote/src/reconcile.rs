@@ -8,6 +8,9 @@ use store::{Actor, BegunClose, BegunCloses, CloseRequest, ItemReply, LoadedOrder
 use crate::shop::{LoadResult, Outcome, ReportedOrder, Shop};
 use crate::terms::{UNANSWERED, closing, reply_to_close, reply_to_load};
 
+/// Replies for the orders that must be loaded again, or need an operator.
+type Replies = HashMap<OrderId, ItemReply<LoadedOrder>>;
+
 /// Updates Overdue's table from the state of orders at the shop.
 pub(crate) struct Reconciler<'a> {
     pub(crate) shop: &'a dyn Shop,
@@ -23,16 +26,16 @@ impl Reconciler<'_> {
         &self,
         reported: &HashMap<OrderId, ReportedOrder>,
         kept: &HashMap<OrderId, LoadedOrder>,
-    ) -> Result<HashMap<OrderId, ItemReply<LoadedOrder>>, StoreError> {
-        let (mut closed, mut ended, mut ended_here, mut pending) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+    ) -> Result<Replies, StoreError> {
+        let (mut closed, mut ended, mut ended_locally, mut pending) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
         for (id, facts) in reported {
-            let Some(here) = kept.get(id).map(|kept| kept.facts.status) else { continue };
-            match (here, facts.status) {
+            let Some(local) = kept.get(id).map(|kept| kept.facts.status) else { continue };
+            match (local, facts.status) {
                 (OrderStatus::Pending, OrderStatus::Pending) => pending.push(closing(id, facts)),
-                (here, there) if agrees(here, there) => {}
+                (local, remote) if agrees(local, remote) => {}
                 (OrderStatus::Pending, OrderStatus::Closed) => closed.push(id.clone()),
-                (OrderStatus::Pending, there) => ended.push((id.clone(), here, there)),
-                _ => ended_here.push(id.clone()),
+                (OrderStatus::Pending, remote) => ended.push((id.clone(), local, remote)),
+                _ => ended_locally.push(id.clone()),
             }
         }
         if let Some(begun) = self.begun {
@@ -42,33 +45,29 @@ impl Reconciler<'_> {
         let mut left = self.record_own_closes(&closed, reported).await?;
         left.extend(self.closed_before(&pending).await?);
         self.table.set_statuses(&ended, "status reported by the shop").await?;
-        if !ended_here.is_empty() {
-            left.extend(self.reload_ended(&ended_here, kept).await?);
+        if !ended_locally.is_empty() {
+            left.extend(self.reload_ended(&ended_locally, kept).await?);
         }
         Ok(left)
     }
 
     /// Handles orders that have ended in Overdue's table, but had not at the shop when they were loaded. They may have
     /// ended since, so their state is loaded again and counts.
-    async fn reload_ended(
-        &self,
-        ids: &[OrderId],
-        kept: &HashMap<OrderId, LoadedOrder>,
-    ) -> Result<HashMap<OrderId, ItemReply<LoadedOrder>>, StoreError> {
+    async fn reload_ended(&self, ids: &[OrderId], kept: &HashMap<OrderId, LoadedOrder>) -> Result<Replies, StoreError> {
         let (_, mut again) = self.shop.load(ids).await?;
         let (mut others, mut pending, mut left) = (Vec::new(), Vec::new(), HashMap::new());
         for id in ids {
-            let Some(here) = kept.get(id).map(|kept| kept.facts.status) else { continue };
+            let Some(local) = kept.get(id).map(|kept| kept.facts.status) else { continue };
             match again.remove(id) {
-                Some(Ok(LoadResult::Order(facts))) if agrees(here, facts.status) => {}
+                Some(Ok(LoadResult::Order(facts))) if agrees(local, facts.status) => {}
                 // Some shops accept the payment of an order that Overdue has closed. It stays closed here, so that a person
                 // decides about its payment.
                 Some(Ok(LoadResult::Order(facts)))
-                    if self.begun.is_some() && (here, facts.status) == (OrderStatus::Closed, OrderStatus::Paid) => {}
+                    if self.begun.is_some() && (local, facts.status) == (OrderStatus::Closed, OrderStatus::Paid) => {}
                 Some(Ok(LoadResult::Order(facts))) if facts.status == OrderStatus::Pending => {
                     pending.push(closing(id, &facts));
                 }
-                Some(Ok(LoadResult::Order(facts))) => others.push((id.clone(), here, facts.status)),
+                Some(Ok(LoadResult::Order(facts))) => others.push((id.clone(), local, facts.status)),
                 verdict => drop(left.insert(id.clone(), reply_to_load(verdict))),
             }
         }
@@ -81,8 +80,8 @@ impl Reconciler<'_> {
         }
         let opened = pending.into_iter().filter(|closing| !left.contains_key(&closing.id));
         others.extend(opened.filter_map(|closing| {
-            let here = kept.get(&closing.id)?.facts.status;
-            Some((closing.id, here, OrderStatus::Pending))
+            let local = kept.get(&closing.id)?.facts.status;
+            Some((closing.id, local, OrderStatus::Pending))
         }));
         self.table.set_statuses(&others, "status reported by the shop after a reload").await?;
         Ok(left)
@@ -91,10 +90,7 @@ impl Reconciler<'_> {
     /// Returns replies for pending orders that have already been closed on the same deadline, because the shop would
     /// answer a second close with the result of the first. Another process may have closed them just now, so their
     /// state is loaded again.
-    async fn closed_before(
-        &self,
-        pending: &[CloseRequest],
-    ) -> Result<HashMap<OrderId, ItemReply<LoadedOrder>>, StoreError> {
+    async fn closed_before(&self, pending: &[CloseRequest]) -> Result<Replies, StoreError> {
         let mut left = HashMap::new();
         if self.begun.is_some() {
             return Ok(left);
@@ -126,14 +122,14 @@ impl Reconciler<'_> {
         &self,
         ids: &[OrderId],
         reported: &HashMap<OrderId, ReportedOrder>,
-    ) -> Result<HashMap<OrderId, ItemReply<LoadedOrder>>, StoreError> {
+    ) -> Result<Replies, StoreError> {
         let mut left = HashMap::new();
         if ids.is_empty() {
             return Ok(left);
         }
         let by = Actor::on_timeout("worker");
         let closings: Vec<CloseRequest> = ids.iter().map(|id| closing(id, &reported[id])).collect();
-        let (mut ours, mut theirs, mut whole) = (Vec::new(), Vec::new(), Ok(()));
+        let (mut by_overdue, mut by_shop, mut partial_failure) = (Vec::new(), Vec::new(), None);
         if let Some(begun) = self.begun {
             let begun = begun.begun(ids).await?;
             for closing in closings {
@@ -142,8 +138,10 @@ impl Reconciler<'_> {
                     Some(BegunClose { may_run: true, .. }) => {
                         left.insert(closing.id.clone(), ItemReply::Later(UNANSWERED));
                     }
-                    Some(BegunClose { deadline, .. }) => ours.push(CloseRequest { deadline: *deadline, ..closing }),
-                    None => theirs.push(closing),
+                    Some(BegunClose { deadline, .. }) => {
+                        by_overdue.push(CloseRequest { deadline: *deadline, ..closing })
+                    }
+                    None => by_shop.push(closing),
                 }
             }
         } else {
@@ -151,27 +149,27 @@ impl Reconciler<'_> {
             let settled = self.shop.close(&closings, &by).await?;
             for closing in closings {
                 match settled.verdicts.get(&closing.id) {
-                    Some(Ok(Outcome::Done(_))) => ours.push(closing),
-                    Some(Ok(Outcome::Changed)) => theirs.push(closing),
+                    Some(Ok(Outcome::Done(_))) => by_overdue.push(closing),
+                    Some(Ok(Outcome::Changed)) => by_shop.push(closing),
                     verdict => drop(left.insert(closing.id.clone(), reply_to_close(verdict))),
                 }
             }
-            whole = settled.whole;
+            partial_failure = settled.partial_failure;
         }
-        for (id, item) in self.table.record_closes(&ours, &by, None).await?.items {
+        for (id, item) in self.table.record_closes(&by_overdue, &by, None).await?.items {
             if !matches!(item, ItemReply::Done(_)) {
                 left.insert(id, ItemReply::Later(UNANSWERED));
             }
         }
-        let theirs: Vec<_> =
-            theirs.into_iter().map(|closing| (closing.id, OrderStatus::Pending, OrderStatus::Cancelled)).collect();
-        self.table.set_statuses(&theirs, "closed by the shop").await?;
+        let by_shop: Vec<_> =
+            by_shop.into_iter().map(|closing| (closing.id, OrderStatus::Pending, OrderStatus::Cancelled)).collect();
+        self.table.set_statuses(&by_shop, "closed by the shop").await?;
         if let Some(begun) = self.begun {
             let recorded =
-                ours.iter().map(|closing| &closing.id).filter(|id| !left.contains_key(id)).collect::<Vec<_>>();
+                by_overdue.iter().map(|closing| &closing.id).filter(|id| !left.contains_key(id)).collect::<Vec<_>>();
             settle_begun(self.shop, begun, &recorded).await?;
         }
-        whole.map(|()| left)
+        partial_failure.map_or(Ok(left), Err)
     }
 }
 
@@ -189,6 +187,6 @@ pub(crate) async fn settle_begun(
 
 /// Returns true if an order has the same status in Overdue's table and at the shop. An order that the shop itself has
 /// closed is cancelled in Overdue's table.
-fn agrees(here: OrderStatus, there: OrderStatus) -> bool {
-    here == there || (here, there) == (OrderStatus::Cancelled, OrderStatus::Closed)
+fn agrees(local: OrderStatus, remote: OrderStatus) -> bool {
+    local == remote || (local, remote) == (OrderStatus::Cancelled, OrderStatus::Closed)
 }

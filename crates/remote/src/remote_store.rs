@@ -18,6 +18,8 @@ use crate::shop::{LoadResult, Outcome, ReportedOrder, Settled, Shop};
 use crate::terms::{missing_reply, remote_order, reply_to, reply_to_close, reply_to_load};
 use crate::unclear_orders::UnclearOrders;
 
+type PaymentReplies = HashMap<OrderId, ItemReply<PaymentOutcome>>;
+
 /// Maximum number of orders that are closed before their closes are recorded, if the shop does not remember them.
 const CLOSES_MAX: usize = 2048;
 
@@ -69,11 +71,11 @@ impl RemoteStore {
     /// Returns the orders whose last attempt to settle had an unknown result, and that have changed since they were
     /// loaded.
     async fn changed_since_load(&self, closings: &[CloseRequest]) -> Result<HashSet<OrderId>, StoreError> {
-        let doubtful = self.unclear.among(closings);
-        if doubtful.is_empty() {
+        let unclear = self.unclear.among(closings);
+        if unclear.is_empty() {
             return Ok(HashSet::new());
         }
-        let ids: Vec<OrderId> = doubtful.iter().map(|closing| closing.id.clone()).collect();
+        let ids: Vec<OrderId> = unclear.iter().map(|closing| closing.id.clone()).collect();
         let (_, reported) = self.shop.load(&ids).await?;
         let stands = |closing: &&CloseRequest| match reported.get(&closing.id) {
             Some(Ok(LoadResult::Order(facts))) => {
@@ -82,7 +84,7 @@ impl RemoteStore {
             _ => false,
         };
         let changed =
-            doubtful.into_iter().filter(|closing| !stands(closing)).map(|closing| closing.id.clone()).collect();
+            unclear.into_iter().filter(|closing| !stands(closing)).map(|closing| closing.id.clone()).collect();
         self.unclear.remove(&ids);
         Ok(changed)
     }
@@ -93,7 +95,7 @@ impl RemoteStore {
     async fn still_to_record<'p>(
         &self,
         found: Vec<(&'p Payment, OrderStatus)>,
-    ) -> Result<(Vec<(&'p Payment, OrderStatus)>, HashMap<OrderId, ItemReply<PaymentOutcome>>), StoreError> {
+    ) -> Result<(Vec<(&'p Payment, OrderStatus)>, PaymentReplies), StoreError> {
         let (done, mut rest): (Vec<_>, Vec<_>) =
             found.into_iter().partition(|(_, status)| *status == OrderStatus::Pending);
         let (mut taken, mut replies) = (Vec::new(), HashMap::new());
@@ -121,16 +123,13 @@ impl RemoteStore {
     /// died in between. Loading the orders does that. It must come before the late payments: an order that Overdue's
     /// table has as cancelled would never be published as closed. Orders whose state cannot be loaded now are removed
     /// from `found` and get a reply.
-    async fn record_own_closes(
-        &self,
-        found: &mut Vec<(&Payment, OrderStatus)>,
-    ) -> Result<HashMap<OrderId, ItemReply<PaymentOutcome>>, StoreError> {
+    async fn record_own_closes(&self, found: &mut Vec<(&Payment, OrderStatus)>) -> Result<PaymentReplies, StoreError> {
         let late = found.iter().filter(|(_, status)| *status == OrderStatus::Cancelled);
         let late: Vec<OrderId> = late.map(|(payment, _)| payment.id.clone()).collect();
         let mut left = HashMap::new();
         if !late.is_empty() {
-            let looks = self.load(&late, None).await?.items.into_iter();
-            left.extend(looks.filter_map(|(id, look)| match look {
+            let loaded = self.load(&late, None).await?.items.into_iter();
+            left.extend(loaded.filter_map(|(id, reply)| match reply {
                 ItemReply::Later(wait) => Some((id, ItemReply::Later(wait))),
                 ItemReply::Locked(why) => Some((id, ItemReply::Locked(why))),
                 _ => None,
@@ -142,10 +141,7 @@ impl RemoteStore {
 
     /// Returns a reply for pending orders whose payment was made but is to be refunded by a person. Until that is done,
     /// they can neither be paid with it nor be closed.
-    async fn waiting_for_refund(
-        &self,
-        payments: &[Payment],
-    ) -> Result<HashMap<OrderId, ItemReply<PaymentOutcome>>, StoreError> {
+    async fn waiting_for_refund(&self, payments: &[Payment]) -> Result<PaymentReplies, StoreError> {
         let ids: Vec<OrderId> = payments.iter().map(|payment| payment.id.clone()).collect();
         let mut kept = self.table.store().load(&ids, None).await?.items;
         let mut stuck = HashMap::new();
@@ -174,7 +170,7 @@ impl RemoteStore {
         let unchanged: Vec<CloseRequest> =
             closings.iter().filter(|closing| !changed.contains(&closing.id)).cloned().collect();
         let all = self.shop.with_groups(&unchanged);
-        let Settled { now, verdicts, whole } = self.close_at_shop(&all, by).await?;
+        let Settled { now, verdicts, partial_failure } = self.close_at_shop(&all, by).await?;
         let mut replies: HashMap<OrderId, ItemReply<ClosedOrder>> =
             changed.into_iter().map(|id| (id, ItemReply::Changed)).collect();
         let mut done = Vec::new();
@@ -204,7 +200,7 @@ impl RemoteStore {
         }
         replies.extend(unrecorded.into_iter().map(|id| (id, ItemReply::Changed)));
         // The error makes the caller repeat the batch, which returns `done` again for these orders.
-        whole?;
+        partial_failure.map_or(Ok(()), Err)?;
         for other in &all[unchanged.len()..] {
             replies.remove(&other.id);
         }
@@ -245,13 +241,21 @@ impl RemoteStore {
         }
     }
 
+    /// Returns `None` if the shop reports no usable state of the order.
+    async fn status_at_shop(&self, id: &OrderId) -> Result<Option<OrderStatus>, StoreError> {
+        match self.shop.load(std::slice::from_ref(id)).await?.1.get(id) {
+            Some(Ok(LoadResult::Order(facts))) => Ok(Some(facts.status)),
+            _ => Ok(None),
+        }
+    }
+
     async fn report_payments(
         &self,
         payments: &[Payment],
         revivable: &HashSet<OrderId>,
         by: &Actor,
     ) -> Result<Settled, StoreError> {
-        let settled = self.shop.pay_or_revive(payments, revivable, by).await;
+        let settled = self.shop.pay(payments, revivable, by).await;
         self.note_unclear(&payments.iter().map(|payment| payment.id.clone()).collect::<Vec<_>>(), &settled);
         settled
     }
@@ -309,41 +313,41 @@ impl OrderStore for RemoteStore {
     ) -> StoreResult<ClosedOrder> {
         let first = if self.begun.is_some() { closings.len().min(CLOSES_MAX) } else { closings.len() };
         let (first, rest) = closings.split_at(first);
-        let mut whole = self.close(first, by, trace).await?;
+        let mut replies = self.close(first, by, trace).await?;
         let mut parts = rest.chunks(CLOSES_MAX);
         while let Some(part) = parts.next() {
             match self.close(part, by, trace).await {
-                Ok(reply) => whole.items.extend(reply.items),
+                Ok(reply) => replies.items.extend(reply.items),
                 Err(_) => {
                     // These orders are loaded again, which shows if the problem lasts.
                     let open = part.iter().chain(parts.by_ref().flatten());
-                    whole.items.extend(open.map(|closing| (closing.id.clone(), ItemReply::Changed)));
+                    replies.items.extend(open.map(|closing| (closing.id.clone(), ItemReply::Changed)));
                 }
             }
         }
-        Ok(whole)
+        Ok(replies)
     }
 
     async fn pay(&self, payments: &[Payment], by: &Actor, trace: Option<&TraceParent>) -> StoreResult<PaymentOutcome> {
         // Payments that are to be refunded, or belong to another trade, are not reported to the shop. The others are
         // recorded by their idempotency keys, so they can be repeated without loading the orders first.
-        let spoken_for = self.table.refunded_or_shared(payments).await?;
-        let (kept_here, to_tell): (Vec<Payment>, Vec<Payment>) =
-            payments.iter().cloned().partition(|payment| spoken_for.contains(&payment.id));
+        let refunded_or_shared = self.table.refunded_or_shared(payments).await?;
+        let (local, to_report): (Vec<Payment>, Vec<Payment>) =
+            payments.iter().cloned().partition(|payment| refunded_or_shared.contains(&payment.id));
         let mut replies = HashMap::new();
         let mut time = ServerTime::from(OffsetDateTime::now_utc());
-        if !kept_here.is_empty() {
-            let credited = self.table.store().pay(&kept_here, by, trace).await?;
+        if !local.is_empty() {
+            let credited = self.table.store().pay(&local, by, trace).await?;
             time = credited.time;
             replies.extend(credited.items);
-            replies.extend(self.waiting_for_refund(&kept_here).await?);
+            replies.extend(self.waiting_for_refund(&local).await?);
         }
-        if !to_tell.is_empty() {
-            let revivable = self.table.accepting_late(&to_tell).await?;
-            let Settled { now, verdicts, whole } = self.report_payments(&to_tell, &revivable, by).await?;
+        if !to_report.is_empty() {
+            let revivable = self.table.accepting_late(&to_report).await?;
+            let Settled { now, verdicts, partial_failure } = self.report_payments(&to_report, &revivable, by).await?;
             time = ServerTime::from(now);
             let mut found = Vec::new();
-            for payment in &to_tell {
+            for payment in &to_report {
                 match verdicts.get(&payment.id) {
                     // Overdue's table marks the order as paid itself, with everything that follows from it.
                     Some(Ok(Outcome::Done(_))) => found.push((payment, OrderStatus::Pending)),
@@ -355,10 +359,9 @@ impl OrderStore for RemoteStore {
             }
             let (mut found, reported) = self.still_to_record(found).await?;
             replies.extend(reported);
-            let unwritten = self.record_own_closes(&mut found).await?;
-            replies.extend(unwritten);
+            replies.extend(self.record_own_closes(&mut found).await?);
             replies.extend(self.table.record_payments(&found, by, trace).await?.items);
-            whole?;
+            partial_failure.map_or(Ok(()), Err)?;
         }
         Ok(Reply { time, items: replies })
     }
@@ -374,10 +377,8 @@ impl OrderStore for RemoteStore {
     }
 
     async fn is_payment_recorded(&self, payment: &Payment) -> Result<bool, StoreError> {
-        let (_, reported) = self.shop.load(std::slice::from_ref(&payment.id)).await?;
         // A pending order must be excluded, because the request would pay it.
-        let has_ended = |reported: &LoadResult| matches!(reported, LoadResult::Order(facts) if facts.status != OrderStatus::Pending);
-        if !reported.get(&payment.id).is_some_and(|reported| reported.as_ref().is_ok_and(has_ended)) {
+        if matches!(self.status_at_shop(&payment.id).await?, None | Some(OrderStatus::Pending)) {
             return Ok(false);
         }
         let by = Actor::on_timeout("worker");
@@ -393,13 +394,7 @@ impl OrderStore for RemoteStore {
 
     async fn is_paid_after_close(&self, id: &OrderId) -> Result<bool, StoreError> {
         // A service of the shop decides itself whether it accepts a late payment.
-        if self.begun.is_none() {
-            return Ok(false);
-        }
-        let (_, reported) = self.shop.load(std::slice::from_ref(id)).await?;
-        let is_paid =
-            |reported: &LoadResult| matches!(reported, LoadResult::Order(facts) if facts.status == OrderStatus::Paid);
-        Ok(reported.get(id).is_some_and(|reported| reported.as_ref().is_ok_and(is_paid)))
+        Ok(self.begun.is_some() && self.status_at_shop(id).await? == Some(OrderStatus::Paid))
     }
 
     async fn ready(&self) -> Result<ServerTime, StoreError> {

@@ -27,26 +27,10 @@ pub trait Shop: Send + Sync + 'static {
     /// [`StoreError`] if no order was closed, or if the result is unknown.
     async fn close(&self, closings: &[CloseRequest], by: &Actor) -> Result<Settled, StoreError>;
 
-    /// Reports payments to the shop, and returns how each has found its order.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the result is unknown.
-    async fn pay(&self, payments: &[Payment], by: &Actor) -> Result<Settled, StoreError>;
-
-    /// As [`Shop::pay`], but the orders in `revivable` also become paid if Overdue has closed them and their stock is
-    /// available. A shop that cannot revive orders finds such payments late.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the result is unknown.
-    async fn pay_or_revive(
-        &self,
-        payments: &[Payment],
-        revivable: &HashSet<OrderId>,
-        by: &Actor,
-    ) -> Result<Settled, StoreError> {
-        let _ = revivable;
-        self.pay(payments, by).await
-    }
+    /// Reports payments to the shop, and returns how each has found its order. The orders in `revivable` also become
+    /// paid if Overdue has closed them and their stock is available. A shop that cannot revive orders finds such
+    /// payments late. After an error the result is unknown.
+    async fn pay(&self, payments: &[Payment], revivable: &HashSet<OrderId>, by: &Actor) -> Result<Settled, StoreError>;
 
     /// Returns true if the shop remembers the idempotency keys of closes. It then returns the result of the first close
     /// again. Otherwise Overdue remembers which closes it has begun.
@@ -69,9 +53,7 @@ pub trait Shop: Send + Sync + 'static {
     }
 
     /// Reports unpaid trades to the shop, which may be interested in them. Decisions do not depend on that.
-    fn note(self: Arc<Self>, notes: &[TradeNote]) {
-        let _ = notes;
-    }
+    fn note(self: Arc<Self>, _notes: &[TradeNote]) {}
 
     /// Checks that the shop can be used. Returns its time.
     ///
@@ -83,10 +65,7 @@ pub trait Shop: Send + Sync + 'static {
     ///
     /// # Errors
     /// [`StoreError`] if the orders cannot be queried.
-    async fn overdue(&self, page: &PageRequest) -> Result<Option<OverduePage>, StoreError> {
-        let _ = page;
-        Ok(None)
-    }
+    async fn overdue(&self, page: &PageRequest) -> Result<Option<OverduePage>, StoreError>;
 
     /// Returns all pending orders, or `None` if the shop cannot list them.
     ///
@@ -107,7 +86,7 @@ pub struct Settled {
     pub verdicts: Verdicts<Outcome>,
     /// Failure of a part of the orders, for which fewer should be settled at a time. The caller records the other results
     /// before it returns this error.
-    pub whole: Result<(), StoreError>,
+    pub partial_failure: Option<StoreError>,
 }
 
 /// Reason why there is no result for an order.

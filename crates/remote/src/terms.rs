@@ -15,25 +15,14 @@ pub(crate) const UNANSWERED: Duration = Duration::from_secs(1);
 pub(crate) const LATER: Duration = Duration::from_secs(15);
 
 pub(crate) fn remote_order(id: &OrderId, facts: &ReportedOrder) -> RemoteOrder {
-    let (status, deadline, created_at) = (facts.status, facts.deadline, facts.created_at);
-    RemoteOrder {
-        id: id.clone(),
-        status,
-        deadline,
-        amount: facts.amount.clone(),
-        created_at,
-        payments: facts.payments.clone(),
-    }
+    let ReportedOrder { status, deadline, created_at, .. } = *facts;
+    let (amount, payments) = (facts.amount.clone(), facts.payments.clone());
+    RemoteOrder { id: id.clone(), status, deadline, amount, created_at, payments }
 }
 
 pub(crate) fn closing(id: &OrderId, facts: &ReportedOrder) -> CloseRequest {
-    CloseRequest {
-        id: id.clone(),
-        deadline: facts.deadline,
-        revision: Some(facts.revision.clone()),
-        payments: Vec::new(),
-        recheck: None,
-    }
+    let (deadline, revision) = (facts.deadline, Some(facts.revision.clone()));
+    CloseRequest { id: id.clone(), deadline, revision, payments: Vec::new(), recheck: None }
 }
 
 /// Returns the reply for an order that was loaded without a usable state.

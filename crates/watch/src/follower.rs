@@ -24,8 +24,8 @@ pub struct Follower {
     warnings: Throttle,
 }
 
-/// Time between two looks for orders that are to be read, or for the lead.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// Time between two polls for orders that are to be read, or for the lead.
+const POLL_EVERY: Duration = Duration::from_millis(500);
 
 /// Number of orders that are read at a time.
 const READ_MAX: usize = 256;
@@ -56,7 +56,7 @@ impl Follower {
                 }
             }
         }
-        tokio::join!(self.list_again_and_again(period), self.read_again_and_again());
+        tokio::join!(self.list_repeatedly(period), self.read_repeatedly());
     }
 
     /// Gives timeouts to the orders that were pending at the switch to closing, unless another leader has done so.
@@ -72,7 +72,7 @@ impl Follower {
         Ok(())
     }
 
-    async fn list_again_and_again(&self, period: WatchPeriod) -> Infallible {
+    async fn list_repeatedly(&self, period: WatchPeriod) -> Infallible {
         let mut known = HashMap::new();
         loop {
             self.lead().await;
@@ -104,7 +104,7 @@ impl Follower {
         Ok(())
     }
 
-    async fn read_again_and_again(&self) -> Infallible {
+    async fn read_repeatedly(&self) -> Infallible {
         let store = WatchingStore::new(self.reader.clone());
         loop {
             self.lead().await;
@@ -112,7 +112,7 @@ impl Follower {
             match self.read(&store).await {
                 // Customers need the shop, too.
                 Ok(READ_MAX) => tokio::time::sleep(begun.elapsed()).await,
-                Ok(_) => tokio::time::sleep(LOOK_EVERY).await,
+                Ok(_) => tokio::time::sleep(POLL_EVERY).await,
                 Err(error) => self.wait_after(&error).await,
             }
         }
@@ -126,9 +126,8 @@ impl Follower {
             match (store.load(part, None).await, part) {
                 (Ok(_), _) => {}
                 (Err(StoreError::Refused(detail)), [id]) => {
-                    self.log
-                        .record_obstacles(&[Obstacle { id: id.clone(), kind: ObstacleKind::Order, detail }])
-                        .await?;
+                    let obstacle = Obstacle { id: id.clone(), kind: ObstacleKind::Order, detail };
+                    self.log.record_obstacles(&[obstacle]).await?;
                 }
                 (Err(StoreError::Refused(_) | StoreError::Slow(_)), [_, _, ..]) => {
                     parts.extend(<[_; 2]>::from(part.split_at(part.len() / 2)));
@@ -142,7 +141,7 @@ impl Follower {
     /// Waits until this process leads.
     async fn lead(&self) {
         while !(self.is_leader)() {
-            tokio::time::sleep(LOOK_EVERY / 5).await;
+            tokio::time::sleep(POLL_EVERY / 5).await;
         }
     }
 
@@ -151,6 +150,6 @@ impl Follower {
         if let Some(more) = self.warnings.lets_through(&error.to_string()) {
             tracing::warn!(%error, more, "pending orders cannot be listed or read");
         }
-        tokio::time::sleep(4 * LOOK_EVERY).await;
+        tokio::time::sleep(4 * POLL_EVERY).await;
     }
 }

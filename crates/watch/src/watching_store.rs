@@ -15,7 +15,7 @@ use trace::TraceParent;
 use crate::reader::{OrderReader, UNKNOWN_START};
 
 /// Order store of a deployment that watches. It reads the real orders, and writes each change into the record of the
-/// watch instead. An order that it has "closed" or "paid" then looks so to the worker, which therefore decides once.
+/// watch instead. An order that it has "closed" or "paid" then appears so to the worker, which therefore decides once.
 pub struct WatchingStore {
     reader: OrderReader,
     log: WatchLog,

@@ -1,6 +1,6 @@
 //! Search for orders in the tables of a shop, which sends no messages about them. One process searches at a time.
 //!
-//! - `new_orders` looks for new rows twice a second. It finds an order within a second after its commit.
+//! - `new_orders` polls for new rows twice a second. It finds an order within a second after its commit.
 //! - `table_reading` reads the whole table in parts, and finds what the first misses: carts that become orders later,
 //!   reopened orders, other deadlines, and IDs that are used again.
 //! - `pending_orders` finds the orders that the shop has paid or cancelled, so that their open trades are closed.

@@ -6,17 +6,17 @@ use store::StoreError;
 use super::{OrderSearch, REST_FACTOR};
 use crate::tables::store_error;
 
-/// Time between two looks.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// Time between two polls.
+const POLL_EVERY: Duration = Duration::from_millis(500);
 
-/// Duration from which a look has read more than some new rows, as without an index on the time of creation.
+/// Duration from which a poll has read more than some new rows, as without an index on the time of creation.
 const LONG: Duration = Duration::from_millis(50);
 
-/// Maximum pause after a long look.
+/// Maximum pause after a long poll.
 const REST_MAX: Duration = Duration::from_mins(1);
 
 impl OrderSearch {
-    /// Looks for new orders.
+    /// Polls for new orders.
     pub(super) async fn find_new_orders(&self) {
         let mut search = None;
         loop {
@@ -24,7 +24,7 @@ impl OrderSearch {
                 search = None;
                 self.lead().await;
             }
-            match self.look(&mut search).await {
+            match self.poll(&mut search).await {
                 Ok(rest) => tokio::time::sleep(rest).await,
                 Err(error) => {
                     // Another process may have searched meanwhile.
@@ -35,8 +35,8 @@ impl OrderSearch {
         }
     }
 
-    /// Returns the pause before the next look.
-    async fn look(&self, search: &mut Option<NewOrders>) -> Result<Duration, StoreError> {
+    /// Returns the pause before the next poll.
+    async fn poll(&self, search: &mut Option<NewOrders>) -> Result<Duration, StoreError> {
         let (database, record) = (&self.intake.database, &self.intake.record);
         let state = record.state().await?;
         let current = match search {
@@ -58,9 +58,9 @@ impl OrderSearch {
         let rest = if next.has_more() {
             Duration::ZERO
         } else if next.has_ids() || took < LONG {
-            LOOK_EVERY
+            POLL_EVERY
         } else {
-            // Without an index on the time of creation, each look reads the whole table.
+            // Without an index on the time of creation, each poll reads the whole table.
             took.saturating_mul(REST_FACTOR / 2).min(REST_MAX)
         };
         if state.is_away {

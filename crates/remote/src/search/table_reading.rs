@@ -48,10 +48,8 @@ impl OrderSearch {
             let mut part = self.intake.database.waiting_after(previous.as_ref()).await.map_err(store_error)?;
             let rest = begun.elapsed().saturating_mul(rest_factor);
             let old_before = self.old_before().await?;
-            old += self
-                .intake
-                .take(FoundOrders { waiting: std::mem::take(&mut part.orders), ended: Vec::new() }, old_before, None)
-                .await?;
+            let found = FoundOrders { waiting: std::mem::take(&mut part.orders), ended: Vec::new() };
+            old += self.intake.take(found, old_before, None).await?;
             previous = Some(part);
             tokio::time::sleep(rest).await;
         }

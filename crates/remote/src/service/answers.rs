@@ -18,11 +18,11 @@ pub(crate) struct Guard {
 }
 
 /// Reads each item of a response separately, so that an invalid or duplicate one affects no other.
-pub(crate) fn by_id<T>(asked: &[OrderId], items: Vec<Value>, read: fn(Value) -> Result<T, String>) -> Verdicts<T> {
+pub(crate) fn by_id<T>(requested: &[OrderId], items: Vec<Value>, read: fn(Value) -> Result<T, String>) -> Verdicts<T> {
     let mut verdicts: Verdicts<T> = HashMap::with_capacity(items.len());
-    let asked: std::collections::HashSet<&str> = asked.iter().map(OrderId::as_str).collect();
+    let requested: std::collections::HashSet<&str> = requested.iter().map(OrderId::as_str).collect();
     for item in items {
-        let id = item.get("id").and_then(Value::as_str).filter(|id| asked.contains(id));
+        let id = item.get("id").and_then(Value::as_str).filter(|id| requested.contains(id));
         let Some(id) = id.and_then(|id| OrderId::new(id).ok()) else { continue };
         let twice = verdicts.contains_key(&id);
         let verdict = if twice { Err("the response contains the order twice".to_owned()) } else { read(item) };
@@ -116,7 +116,7 @@ mod tests {
 
     #[test]
     fn silence_a_second_answer_and_an_unknown_word_are_no_verdicts() {
-        let asked = ids(&["a", "b", "c", "d", "e"]);
+        let requested = ids(&["a", "b", "c", "d", "e"]);
         let items = vec![
             json!({ "id": "a", "outcome": "done", "at": "2026-11-22T08:30:00Z", "more": 1 }),
             json!({ "id": "b", "outcome": "done" }),
@@ -127,12 +127,12 @@ mod tests {
             json!({ "id": 7, "outcome": "done" }),
             json!("done"),
         ];
-        let verdicts = by_id(&asked, items, settled);
-        assert!(matches!(verdicts[&asked[0]], Ok(Outcome::Done(Some(_)))));
-        for id in &asked[1..4] {
+        let verdicts = by_id(&requested, items, settled);
+        assert!(matches!(verdicts[&requested[0]], Ok(Outcome::Done(Some(_)))));
+        for id in &requested[1..4] {
             assert!(verdicts[id].is_err(), "{id}");
         }
-        assert!(!verdicts.contains_key(&asked[4]) && verdicts.len() == 4);
+        assert!(!verdicts.contains_key(&requested[4]) && verdicts.len() == 4);
     }
 
     #[test]

@@ -36,11 +36,9 @@ impl From<CallFault> for StoreError {
         let text = fault.to_string();
         match fault {
             CallFault::Away(_) => Self::Unavailable(text),
-            CallFault::Failed(400 | 422, _) => Self::Refused(text),
+            CallFault::Failed(400 | 422, _) | CallFault::TooLarge => Self::Refused(text),
             // The caller repeats the request with fewer orders, which shows if a single one is at fault.
-            CallFault::Failed(..) | CallFault::Garbled(_) => Self::Slow(text),
-            CallFault::Slow(_) => Self::Slow(text),
-            CallFault::TooLarge => Self::Refused(text),
+            CallFault::Failed(..) | CallFault::Garbled(_) | CallFault::Slow(_) => Self::Slow(text),
             CallFault::Misconfigured(_) => Self::Misconfigured(text),
         }
     }

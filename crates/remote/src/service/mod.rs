@@ -29,9 +29,10 @@ pub use self::verify::verify;
 use crate::shop::{LoadResult, Settled, Shop, Verdicts};
 
 impl ShopService {
-    async fn settled(&self, items: Vec<Item>) -> Result<Settled, StoreError> {
-        let (now, verdicts, fault) = self.settle(items).await?;
-        Ok(Settled { now, verdicts, whole: fault.map_or(Ok(()), |fault| Err(fault.into())) })
+    /// Settles orders whose guards match. Orders without a result may or may not have been settled.
+    async fn settle(&self, items: Vec<Item>) -> Result<Settled, StoreError> {
+        let (now, verdicts, fault) = self.in_parts("/orders/settle", "items", items, answers::settled).await?;
+        Ok(Settled { now, verdicts, partial_failure: fault.map(StoreError::from) })
     }
 
     /// Returns all pending orders that are due within this time, or `None` if the service cannot list them.
@@ -80,23 +81,17 @@ impl ShopService {
 #[async_trait]
 impl Shop for ShopService {
     async fn load(&self, ids: &[OrderId]) -> Result<(OffsetDateTime, Verdicts<LoadResult>), StoreError> {
-        Ok(self.load_orders(ids).await?)
+        let items = ids.iter().map(|id| Item { id: id.clone(), json: Value::from(id.as_str()) }).collect();
+        let (now, verdicts, fault) = self.in_parts("/orders/load", "ids", items, answers::loaded).await?;
+        // If a part has failed and its orders may be at fault, the caller loads fewer at a time.
+        fault.map_or(Ok((now, verdicts)), |fault| Err(fault.into()))
     }
 
     async fn close(&self, closings: &[CloseRequest], by: &Actor) -> Result<Settled, StoreError> {
-        self.settled(closings.iter().map(|closing| close_item(closing, by)).collect()).await
+        self.settle(closings.iter().map(|closing| close_item(closing, by)).collect()).await
     }
 
-    async fn pay(&self, payments: &[Payment], by: &Actor) -> Result<Settled, StoreError> {
-        self.settled(payments.iter().map(|payment| pay_item(payment, by)).collect()).await
-    }
-
-    async fn pay_or_revive(
-        &self,
-        payments: &[Payment],
-        revivable: &HashSet<OrderId>,
-        by: &Actor,
-    ) -> Result<Settled, StoreError> {
+    async fn pay(&self, payments: &[Payment], revivable: &HashSet<OrderId>, by: &Actor) -> Result<Settled, StoreError> {
         let revives = !revivable.is_empty() && self.described().await?.offers(Feature::Revive);
         let item = |payment: &Payment| {
             let mut item = pay_item(payment, by);
@@ -105,7 +100,7 @@ impl Shop for ShopService {
             }
             item
         };
-        self.settled(payments.iter().map(item).collect()).await
+        self.settle(payments.iter().map(item).collect()).await
     }
 
     fn remembers_closes(&self) -> bool {

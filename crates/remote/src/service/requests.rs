@@ -31,7 +31,7 @@ pub(crate) fn close_item(closing: &CloseRequest, by: &Actor) -> Item {
     if let Some(revision) = guard.and_then(|guard| guard.revision) {
         json["if"]["revision"] = json!(revision);
     }
-    said_by(&mut json, by);
+    add_actor(&mut json, by);
     Item { id: closing.id.clone(), json }
 }
 
@@ -53,12 +53,12 @@ pub(crate) fn pay_item(payment: &Payment, by: &Actor) -> Item {
             "combined": receipt.combined,
         },
     });
-    said_by(&mut json, by);
+    add_actor(&mut json, by);
     json["reason"] = json!("paid at the gateway");
     Item { id: payment.id.clone(), json }
 }
 
-fn said_by(json: &mut Value, by: &Actor) {
+fn add_actor(json: &mut Value, by: &Actor) {
     json["reason"] = json!(by.reason);
     json["actor"] = json!(by.name);
     if let Some(operator) = &by.operator {

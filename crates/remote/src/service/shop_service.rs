@@ -11,13 +11,13 @@ use tokio::sync::{Mutex, Semaphore};
 use trace::Throttle;
 use url::Url;
 
-use crate::service::answers::{by_id, loaded, settled};
+use crate::service::answers::by_id;
 use crate::service::call_fault::CallFault;
 use crate::service::contract::{Answer, BODY_BYTES_MAX, CONTRACT, Described, Feature, ITEMS_MAX, OverdueAnswer};
 use crate::service::pause::Pause;
 use crate::service::requests::{Item, body, cut};
 use crate::service::signed_client::SignedClient;
-use crate::shop::{LoadResult, NoVerdict, Outcome, Verdicts};
+use crate::shop::{NoVerdict, Verdicts};
 
 /// Settings of the shop's service.
 #[derive(Clone)]
@@ -137,32 +137,6 @@ impl ShopService {
         Ok(())
     }
 
-    /// Loads orders. Also returns the service's time.
-    ///
-    /// # Errors
-    /// [`CallFault`], also if only a part of the orders has failed and they may be at fault. The caller should then
-    /// load fewer at a time.
-    pub(crate) async fn load_orders(
-        &self,
-        ids: &[OrderId],
-    ) -> Result<(OffsetDateTime, Verdicts<LoadResult>), CallFault> {
-        let items: Vec<Item> = ids.iter().map(|id| Item { id: id.clone(), json: Value::from(id.as_str()) }).collect();
-        let (now, verdicts, fault) = self.in_parts("/orders/load", "ids", items, loaded).await?;
-        fault.map_or_else(|| Ok((now, verdicts)), Err)
-    }
-
-    /// Settles orders whose guards match. Returns the service's time, the results, and a fault if a part of the orders
-    /// has failed and they may be at fault. Orders without a result may or may not have been settled.
-    ///
-    /// # Errors
-    /// [`CallFault`] if all parts have failed.
-    pub(crate) async fn settle(
-        &self,
-        items: Vec<Item>,
-    ) -> Result<(OffsetDateTime, Verdicts<Outcome>, Option<CallFault>), CallFault> {
-        self.in_parts("/orders/settle", "items", items, settled).await
-    }
-
     /// Returns a page of pending orders that are past their deadline.
     ///
     /// # Errors
@@ -194,7 +168,7 @@ impl ShopService {
 
     /// Sends the items in parts, at the same time as far as the limit allows. The results of successful parts are
     /// returned even if others fail, together with the first fault that may be due to the items.
-    async fn in_parts<T: Send>(
+    pub(super) async fn in_parts<T: Send>(
         &self,
         path: &str,
         field: &str,
@@ -245,12 +219,12 @@ impl ShopService {
         T: Send + 'a,
     {
         Box::pin(async move {
-            let whole = body(field, items.iter().map(|item| item.json.clone()).collect());
-            match self.call::<Answer>(path, &whole, &self.pause).await {
+            let request = body(field, items.iter().map(|item| item.json.clone()).collect());
+            match self.call::<Answer>(path, &request, &self.pause).await {
                 Ok(answer) => {
                     self.check_clock(answer.now)?;
-                    let asked: Vec<OrderId> = items.into_iter().map(|item| item.id).collect();
-                    Ok((answer.now, by_id(&asked, answer.items, read)))
+                    let requested: Vec<OrderId> = items.into_iter().map(|item| item.id).collect();
+                    Ok((answer.now, by_id(&requested, answer.items, read)))
                 }
                 Err(CallFault::TooLarge) if items.len() > 1 => {
                     let rest = items.split_off(items.len() / 2);

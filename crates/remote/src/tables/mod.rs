@@ -95,10 +95,10 @@ impl Shop for ShopTables {
             CloseResult::Unknown => Err(NoVerdict::Unanswered),
         };
         let verdicts = results.into_iter().map(|(id, result)| (id, verdict(result))).collect();
-        Ok(Settled { now, verdicts, whole: Ok(()) })
+        Ok(Settled { now, verdicts, partial_failure: None })
     }
 
-    async fn pay(&self, payments: &[Payment], by: &Actor) -> Result<Settled, StoreError> {
+    async fn pay(&self, payments: &[Payment], _: &HashSet<OrderId>, by: &Actor) -> Result<Settled, StoreError> {
         self.settle_payments(payments, by).await
     }
 
@@ -128,7 +128,7 @@ impl Shop for ShopTables {
         all
     }
 
-    /// Lists the orders of which Overdue has heard. The tables of most shops have no index by which due ones are found.
+    /// Lists the orders that Overdue has recorded. The tables of most shops have no index by which due ones are found.
     async fn overdue(&self, page: &PageRequest) -> Result<Option<OverduePage>, StoreError> {
         self.table.store().overdue(page).await
     }

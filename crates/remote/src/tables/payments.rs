@@ -1,5 +1,5 @@
 //! Payments that a gateway has received. The shop records them in its tables, since much follows from them there. If it
-//! has missed one, an event tells it, or the file says how to record the payment.
+//! has missed one, an event reports it, or the file describes how to record the payment.
 
 use std::collections::{HashMap, HashSet};
 
@@ -76,7 +76,7 @@ impl ShopTables {
             };
             (id.clone(), Ok(recorded.outcome(payment, orders.get(id), obstacles.get(id))))
         };
-        Ok(Settled { now, verdicts: payments.iter().map(verdict).collect(), whole: Ok(()) })
+        Ok(Settled { now, verdicts: payments.iter().map(verdict).collect(), partial_failure: None })
     }
 
     async fn closed_by_overdue(&self, ids: &[OrderId]) -> Result<HashSet<OrderId>, StoreError> {
@@ -85,12 +85,12 @@ impl ShopTables {
         Ok(kept.filter(|(_, reply)| is_closed(reply)).map(|(id, _)| id).collect())
     }
 
-    /// Has payments recorded that the shop has missed, as its file says. Returns why some of the orders still wait.
+    /// Has payments recorded that the shop has missed, as its file describes. Returns why some of the orders still wait.
     async fn record_missed(&self, payments: &[&Payment], by: &Actor) -> Result<HashMap<OrderId, String>, StoreError> {
         let mut obstacles = HashMap::new();
         if let Some(service) = &self.payment_service {
             let payments: Vec<Payment> = payments.iter().map(|payment| (*payment).clone()).collect();
-            let settled = service.pay(&payments, by).await;
+            let settled = service.pay(&payments, &HashSet::new(), by).await;
             let verdicts = settled.map(|settled| settled.verdicts);
             for Payment { id, trade_no, .. } in &payments {
                 let why = match verdicts.as_ref().map(|verdicts| verdicts.get(id)) {

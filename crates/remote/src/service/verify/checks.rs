@@ -1,115 +1,77 @@
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use http::Method;
 use order::Money;
 use serde_json::{Value, json};
 use signed::conformance::{Defect, is};
 
-use super::probes::{AMOUNT_MINOR, CURRENCY, Probe, Probes, came_back, close, keyed, one, pay, same};
+use super::probes::{AMOUNT_MINOR, CURRENCY, Probe, Probes, close, keyed, one, pay, released, same};
 use super::together::{
     batch, close_and_pay_at_once, closes_at_once, cut_off, duplicate, note, one_bad, overdue, same_close_at_once,
 };
+use crate::shop::LoadResult;
 
-/// Name, rule, required feature and function of a check.
-type Entry = (&'static str, &'static str, &'static str, fn(&Probes) -> BoxFuture<'_, Result<(), String>>);
+/// Name, required feature, run and rule of a check.
+type Entry<'a> = (&'static str, &'static str, BoxFuture<'a, Result<(), String>>, &'static str);
 
-pub(super) const ALL: [Entry; 31] = [
-    ("malformed", "a body that is not JSON is rejected with 400 or 422", "", |probes| Box::pin(malformed(probes))),
-    ("unknown_fields", "unknown fields are ignored", "", |probes| Box::pin(unknown_fields(probes))),
-    ("unknown_order", "an order that does not exist is `unknown`, whatever its ID", "", |probes| {
-        Box::pin(unknown_order(probes))
-    }),
-    ("unknown_close", "closing or paying an order that does not exist is `unknown`", "", |probes| {
-        Box::pin(unknown_close(probes))
-    }),
-    ("load", "a loaded order has the right deadline, amount and currency, and a revision", "probe", |probes| {
-        Box::pin(load(probes))
-    }),
-    ("load_twice", "a duplicate ID in a request does no harm", "probe", |probes| Box::pin(load_twice(probes))),
-    ("batch", "512 orders are loaded, and closed, each in one response", "probe", |probes| Box::pin(batch(probes))),
-    ("close", "a pending order closes, and its stock is released", "probe", |probes| Box::pin(closes(probes))),
-    ("close_again", "repeating the same close is `done`, and changes nothing", "probe", |probes| {
-        Box::pin(close_again(probes))
-    }),
-    ("close_other_key", "closing a closed order with another key is `changed`", "probe", |probes| {
-        Box::pin(close_other_key(probes))
-    }),
-    (
-        "old_deadline",
-        "a close with another deadline is `changed`, changes nothing, and leaves its key unused",
-        "probe",
-        |probes| Box::pin(old_deadline(probes)),
-    ),
-    (
-        "old_revision",
-        "a close with another revision is `changed`, changes nothing, and leaves its key unused",
-        "probe",
-        |probes| Box::pin(old_revision(probes)),
-    ),
-    ("other_status", "a guard with another status than the order's is `changed`", "probe", |probes| {
-        Box::pin(other_status(probes))
-    }),
-    ("pay", "a payment makes a pending order paid, and its stock is not released", "probe", |probes| {
-        Box::pin(pays(probes))
-    }),
-    ("pay_again", "repeating the same payment is `done`, and changes nothing", "probe", |probes| {
-        Box::pin(pay_again(probes))
-    }),
-    ("pay_same_transaction", "the same transaction under another key is `done`", "probe", |probes| {
-        Box::pin(pay_same_transaction(probes))
-    }),
-    ("pay_twice", "another transaction for a paid order is `twice`, however often it is sent", "probe", |probes| {
-        Box::pin(pay_twice(probes))
-    }),
-    ("pay_then_close", "a paid order does not close: `changed`", "probe", |probes| Box::pin(pay_then_close(probes))),
-    (
-        "close_then_pay",
-        "a payment for a closed order is `late`, however often it is sent, and the order stays closed",
-        "probe",
-        |probes| Box::pin(close_then_pay(probes)),
-    ),
-    ("revive", "a payment with `revive` makes a closed order paid, and takes its stock once", "revive", |probes| {
-        Box::pin(revive(probes))
-    }),
-    ("late_stays_late", "a payment that was `late` stays so, also with `revive`", "revive", |probes| {
-        Box::pin(late_stays_late(probes))
-    }),
-    ("revision", "the revision differs after each change", "probe", |probes| Box::pin(revision(probes))),
-    (
-        "payment_begun",
-        "an order stays open if the customer has begun to pay since it was loaded: the close is `changed`",
-        "probe-payment",
-        |probes| Box::pin(payment_begun(probes)),
-    ),
-    ("one_bad", "one bad item in a batch affects no other", "probe", |probes| Box::pin(one_bad(probes))),
-    ("duplicate", "an order that occurs twice in a batch closes once", "probe", |probes| Box::pin(duplicate(probes))),
-    ("closes_at_once", "one of 50 closes of an order at the same time is `done`", "probe", |probes| {
-        Box::pin(closes_at_once(probes))
-    }),
-    (
-        "close_and_pay_at_once",
-        "if a close and a payment arrive at the same time, one wins, and the other gets the matching outcome",
-        "probe",
-        |probes| Box::pin(close_and_pay_at_once(probes)),
-    ),
-    (
-        "cut_off",
-        "after an interrupted call each order is either closed with its stock released, or unchanged",
-        "probe",
-        |probes| Box::pin(cut_off(probes)),
-    ),
-    (
-        "overdue",
-        "pages of overdue orders are sorted by deadline and ID, and contain each due order once, and no others",
-        "overdue",
-        |probes| Box::pin(overdue(probes)),
-    ),
-    ("same_close_at_once", "20 equal closes at the same time are all `done`, `locked` or `later`", "probe", |probes| {
-        Box::pin(same_close_at_once(probes))
-    }),
-    ("note", "reports about trades at gateways are accepted", "note", |probes| Box::pin(note(probes))),
-];
+/// Returns all checks. None begins before it is awaited.
+#[rustfmt::skip]
+pub(super) fn all(probes: &Probes) -> Vec<Entry<'_>> {
+    vec![
+        ("malformed", "", malformed(probes).boxed(), "a body that is not JSON is rejected with 400 or 422"),
+        ("unknown_fields", "", unknown_fields(probes).boxed(), "unknown fields are ignored"),
+        ("unknown_order", "", unknown_order(probes).boxed(),
+            "an order that does not exist is `unknown`, whatever its ID"),
+        ("unknown_close", "", unknown_close(probes).boxed(),
+            "closing or paying an order that does not exist is `unknown`"),
+        ("load", "probe", load(probes).boxed(),
+            "a loaded order has the right deadline, amount and currency, and a revision"),
+        ("load_twice", "probe", load_twice(probes).boxed(), "a duplicate ID in a request does no harm"),
+        ("batch", "probe", batch(probes).boxed(), "512 orders are loaded, and closed, each in one response"),
+        ("close", "probe", closes(probes).boxed(), "a pending order closes, and its stock is released"),
+        ("close_again", "probe", close_again(probes).boxed(),
+            "repeating the same close is `done`, and changes nothing"),
+        ("close_other_key", "probe", close_other_key(probes).boxed(),
+            "closing a closed order with another key is `changed`"),
+        ("old_deadline", "probe", old_deadline(probes).boxed(),
+            "a close with another deadline is `changed`, changes nothing, and leaves its key unused"),
+        ("old_revision", "probe", old_revision(probes).boxed(),
+            "a close with another revision is `changed`, changes nothing, and leaves its key unused"),
+        ("other_status", "probe", other_status(probes).boxed(),
+            "a guard with another status than the order's is `changed`"),
+        ("pay", "probe", pays(probes).boxed(), "a payment makes a pending order paid, and its stock is not released"),
+        ("pay_again", "probe", pay_again(probes).boxed(), "repeating the same payment is `done`, and changes nothing"),
+        ("pay_same_transaction", "probe", pay_same_transaction(probes).boxed(),
+            "the same transaction under another key is `done`"),
+        ("pay_twice", "probe", pay_twice(probes).boxed(),
+            "another transaction for a paid order is `twice`, however often it is sent"),
+        ("pay_then_close", "probe", pay_then_close(probes).boxed(), "a paid order does not close: `changed`"),
+        ("close_then_pay", "probe", close_then_pay(probes).boxed(),
+            "a payment for a closed order is `late`, however often it is sent, and the order stays closed"),
+        ("revive", "revive", revive(probes).boxed(),
+            "a payment with `revive` makes a closed order paid, and takes its stock once"),
+        ("late_stays_late", "revive", late_stays_late(probes).boxed(),
+            "a payment that was `late` stays so, also with `revive`"),
+        ("revision", "probe", revision(probes).boxed(), "the revision differs after each change"),
+        ("payment_begun", "probe-payment", payment_begun(probes).boxed(),
+            "an order stays open if the customer has begun to pay since it was loaded: the close is `changed`"),
+        ("one_bad", "probe", one_bad(probes).boxed(), "one bad item in a batch affects no other"),
+        ("duplicate", "probe", duplicate(probes).boxed(), "an order that occurs twice in a batch closes once"),
+        ("closes_at_once", "probe", closes_at_once(probes).boxed(),
+            "one of 50 closes of an order at the same time is `done`"),
+        ("close_and_pay_at_once", "probe", close_and_pay_at_once(probes).boxed(),
+            "if a close and a payment arrive at the same time, one wins, and the other gets the matching outcome"),
+        ("cut_off", "probe", cut_off(probes).boxed(),
+            "after an interrupted call each order is either closed with its stock released, or unchanged"),
+        ("overdue", "overdue", overdue(probes).boxed(),
+            "pages of overdue orders are sorted by deadline and ID, and contain each due order once, and no others"),
+        ("same_close_at_once", "probe", same_close_at_once(probes).boxed(),
+            "20 equal closes at the same time are all `done`, `locked` or `later`"),
+        ("note", "note", note(probes).boxed(), "reports about trades at gateways are accepted"),
+    ]
+}
 
 /// Time until the deadline, which is enough to begin a payment.
 const DUE_IN_S: i64 = 2;
@@ -152,8 +114,8 @@ async fn load(probes: &Probes) -> Result<(), String> {
     let answer = probes.post("/orders/load", &json!({ "ids": [probe.id] })).await?;
     let item = &answer["items"][0];
     let reported = match crate::service::answers::loaded(item.clone())? {
-        crate::shop::LoadResult::Order(reported) if !item["revision"].is_null() => reported,
-        crate::shop::LoadResult::Unusable(why) => return Err(why),
+        LoadResult::Order(reported) if !item["revision"].is_null() => reported,
+        LoadResult::Unusable(why) => return Err(why),
         _ => return Err("the order has no revision".to_owned()),
     };
     // The function `one` has created the order with a deadline a minute ago. A service may store whole seconds.
@@ -162,11 +124,8 @@ async fn load(probes: &Probes) -> Result<(), String> {
         let why = "instead of one a minute ago; the reason may be a time zone";
         return Err(format!("the order has the deadline {} {why}", reported.deadline));
     }
-    is(
-        "amount",
-        &reported.amount.to_string(),
-        &[&Money { minor: AMOUNT_MINOR, currency: CURRENCY.to_owned() }.to_string()],
-    )
+    let amount = Money { minor: AMOUNT_MINOR, currency: CURRENCY.to_owned() };
+    is("amount", &reported.amount.to_string(), &[&amount.to_string()])
 }
 
 async fn load_twice(probes: &Probes) -> Result<(), String> {
@@ -181,7 +140,7 @@ async fn closes(probes: &Probes) -> Result<(), String> {
     let before = probes.stock().await?;
     is("outcome", &probes.settle(&[close(&probe)]).await?[0], &["done"])?;
     is("status", &probes.reload(&probe).await?.status, &["closed"])?;
-    came_back(before, probes.stock().await?, 1)
+    released(before, probes.stock().await?, 1)
 }
 
 async fn close_again(probes: &Probes) -> Result<(), String> {
@@ -189,7 +148,7 @@ async fn close_again(probes: &Probes) -> Result<(), String> {
     probes.settle(&[close(&probe)]).await?;
     let (before, closed) = (probes.stock().await?, probes.reload(&probe).await?);
     is("outcome", &probes.settle(&[close(&probe)]).await?[0], &["done"])?;
-    came_back(before, probes.stock().await?, 0)?;
+    released(before, probes.stock().await?, 0)?;
     same(&closed, &probes.reload(&probe).await?)
 }
 
@@ -198,7 +157,7 @@ async fn close_other_key(probes: &Probes) -> Result<(), String> {
     probes.settle(&[close(&probe)]).await?;
     let before = probes.stock().await?;
     is("outcome", &probes.settle(&[keyed(close(&probe), "another")]).await?[0], &["changed"])?;
-    came_back(before, probes.stock().await?, 0)
+    released(before, probes.stock().await?, 0)
 }
 
 async fn old_deadline(probes: &Probes) -> Result<(), String> {
@@ -228,9 +187,9 @@ async fn guarded(probes: &Probes, name: &str, defect: impl FnOnce(&mut Value)) -
     defect(&mut item);
     is("outcome", &probes.settle(&[item]).await?[0], &["changed"])?;
     same(&probe, &probes.reload(&probe).await?)?;
-    came_back(before, probes.stock().await?, 0)?;
+    released(before, probes.stock().await?, 0)?;
     is("outcome of the same key, with a guard that holds", &probes.settle(&[close(&probe)]).await?[0], &["done"])?;
-    came_back(before, probes.stock().await?, 1)
+    released(before, probes.stock().await?, 1)
 }
 
 async fn pays(probes: &Probes) -> Result<(), String> {
@@ -252,7 +211,7 @@ async fn pay_again(probes: &Probes) -> Result<(), String> {
     let (before, paid) = (probes.stock().await?, probes.reload(&probe).await?);
     is("outcome", &probes.settle(&[pay(&probe, &probe.id)]).await?[0], &["done"])?;
     same(&paid, &probes.reload(&probe).await?)?;
-    came_back(before, probes.stock().await?, 0)
+    released(before, probes.stock().await?, 0)
 }
 
 async fn pay_same_transaction(probes: &Probes) -> Result<(), String> {
@@ -280,7 +239,7 @@ async fn pay_then_close(probes: &Probes) -> Result<(), String> {
         is("outcome", &probes.settle(&[item]).await?[0], &["changed"])?;
     }
     is("status", &probes.reload(&probe).await?.status, &["paid"])?;
-    came_back(before, probes.stock().await?, 0)
+    released(before, probes.stock().await?, 0)
 }
 
 async fn close_then_pay(probes: &Probes) -> Result<(), String> {
@@ -291,7 +250,7 @@ async fn close_then_pay(probes: &Probes) -> Result<(), String> {
         is("outcome", &probes.settle(&[pay(&probe, &probe.id)]).await?[0], &["late"])?;
     }
     is("status", &probes.reload(&probe).await?.status, &["closed"])?;
-    came_back(before, probes.stock().await?, 0)
+    released(before, probes.stock().await?, 0)
 }
 
 async fn revive(probes: &Probes) -> Result<(), String> {
@@ -303,7 +262,7 @@ async fn revive(probes: &Probes) -> Result<(), String> {
     }
     is("outcome of another payment", &probes.settle(&[reviving(pay(&probe, "another"))]).await?[0], &["twice"])?;
     is("status", &probes.reload(&probe).await?.status, &["paid"])?;
-    came_back((available - 1, reserved), probes.stock().await?, 0)
+    released((available - 1, reserved), probes.stock().await?, 0)
 }
 
 /// Overdue refunds a payment after the first `late`, which another of its processes may not know yet.
@@ -331,7 +290,7 @@ async fn payment_begun(probes: &Probes) -> Result<(), String> {
     tokio::time::sleep(Duration::from_secs(DUE_IN_S.unsigned_abs())).await;
     is("outcome", &probes.settle(&[close(&probe)]).await?[0], &["changed"])?;
     is("status", &probes.reload(&probe).await?.status, &["pending"])?;
-    came_back(before, probes.stock().await?, 0)
+    released(before, probes.stock().await?, 0)
 }
 
 async fn revision(probes: &Probes) -> Result<(), String> {

@@ -8,7 +8,7 @@ mod together;
 use http::Method;
 use serde_json::json;
 use signed::Environment;
-use signed::conformance::{Caller, Check, Verdict, every_path_check, signature_checks};
+use signed::conformance::{Caller, Check, Defect, Verdict, every_path_check, signature_checks};
 
 use self::probes::{Probes, accepted};
 use crate::service::contract::{CONTRACT, Described, ITEMS_MAX};
@@ -53,7 +53,7 @@ pub async fn verify(settings: &ShopServiceSettings, environment: &Environment) -
     let offered = calls.into_iter().filter(|(needs, ..)| needs.is_empty() || offers(needs));
     let offered: Vec<_> = offered.map(|(_, path, body)| (path.to_owned(), body.to_string())).collect();
     checks.push(every_path_check(&probes.caller, &offered).await);
-    for (name, rule, needs, check) in checks::ALL {
+    for (name, needs, check, rule) in checks::all(&probes) {
         let verdict = if !is_described {
             Verdict::Skipped("correct `describe` first".to_owned())
         } else if matches!(needs, "overdue" | "revive") && offers(needs) && !offers("probe") {
@@ -61,8 +61,7 @@ pub async fn verify(settings: &ShopServiceSettings, environment: &Environment) -
                 "the check needs orders of its own, but the service does not offer the feature `probe`".to_owned(),
             )
         } else if needs.is_empty() || offers(needs) {
-            let kept = check(&probes).await;
-            kept.map_or_else(Verdict::Failed, |()| Verdict::Passed)
+            check.await.map_or_else(Verdict::Failed, |()| Verdict::Passed)
         } else {
             let why = format!("the service does not offer the feature `{needs}`");
             // Without the feature `probe` nothing is proved. The other features are optional.
@@ -74,9 +73,7 @@ pub async fn verify(settings: &ShopServiceSettings, environment: &Environment) -
 }
 
 async fn described(caller: &Caller) -> Result<Described, String> {
-    let answer = caller
-        .call(&Method::POST, "/describe", json!({}).to_string().as_bytes(), &signed::conformance::Defect::None)
-        .await?;
+    let answer = caller.call(&Method::POST, "/describe", b"{}", &Defect::None).await?;
     let answer = accepted("/describe", &answer)?;
     let described: Described = serde_json::from_value(answer)
         .map_err(|error| format!("the response to /describe does not follow the contract: {error}"))?;

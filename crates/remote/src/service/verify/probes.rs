@@ -4,6 +4,7 @@ use http::Method;
 use serde_json::{Value, json};
 use signed::conformance::{Answer, Caller, Defect};
 use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
 
 use crate::service::requests::text;
 
@@ -57,11 +58,8 @@ impl Probes {
             .collect();
         let mut done = 0;
         for part in items.chunks(self.items_max) {
-            let made = self.post("/probe", &json!({ "items": part })).await?;
-            let made = made["items"]
-                .as_array()
-                .map_or(0, |items| items.iter().filter(|item| item["outcome"] == "done").count());
-            done += made;
+            let answer = self.post("/probe", &json!({ "items": part })).await?;
+            done += answer["items"].as_array().into_iter().flatten().filter(|item| item["outcome"] == "done").count();
         }
         if done != count {
             return Err(format!("/probe made {done} of {count} orders"));
@@ -141,19 +139,12 @@ fn beginning(body: &[u8]) -> String {
     if text.is_empty() { text } else { format!("; it begins with {text:?}") }
 }
 
-fn items_of(answer: Value) -> Result<Vec<Value>, String> {
-    let now = answer["now"]
-        .as_str()
-        .and_then(|now| OffsetDateTime::parse(now, &time::format_description::well_known::Rfc3339).ok());
-    if now.is_none() {
-        return Err("the response has no `now` in RFC 3339 form".to_owned());
-    }
-    match answer {
-        Value::Object(mut fields) => match fields.remove("items") {
-            Some(Value::Array(items)) => Ok(items),
-            _ => Err("the response has no list `items`".to_owned()),
-        },
-        _ => Err("the response is not an object".to_owned()),
+fn items_of(mut answer: Value) -> Result<Vec<Value>, String> {
+    let now = answer["now"].as_str().and_then(|now| OffsetDateTime::parse(now, &Rfc3339).ok());
+    now.ok_or("the response has no `now` in RFC 3339 form")?;
+    match answer["items"].take() {
+        Value::Array(items) => Ok(items),
+        _ => Err("the response has no list `items`".to_owned()),
     }
 }
 
@@ -162,7 +153,7 @@ pub(super) fn close(probe: &Probe) -> Value {
     json!({
         "id": probe.id, "do": "close", "key": format!("payment-timeout:{}:{}", probe.id, probe.payment_deadline.as_str().unwrap_or_default()),
         "if": { "status": "pending", "payment_deadline": probe.payment_deadline, "revision": probe.revision },
-        "reason": "payment timeout", "actor": "overdue book verify",
+        "reason": "payment timeout", "actor": "overdue shop verify",
     })
 }
 
@@ -170,7 +161,7 @@ pub(super) fn close(probe: &Probe) -> Value {
 pub(super) fn pay(probe: &Probe, transaction_id: &str) -> Value {
     json!({
         "id": probe.id, "do": "pay", "key": format!("payment:{}:{transaction_id}", probe.id), "if": { "status": "pending" },
-        "reason": "paid at the gateway", "actor": "overdue book verify",
+        "reason": "paid at the gateway", "actor": "overdue shop verify",
         "receipt": {
             "gateway": "probe", "trade_no": probe.id, "transaction_id": transaction_id, "paid_at": null,
             "amount_minor": AMOUNT_MINOR, "currency": CURRENCY, "combined": false,
@@ -193,7 +184,7 @@ pub(super) fn same(before: &Probe, after: &Probe) -> Result<(), String> {
 }
 
 /// Checks that this number of items has moved from the reserved to the available stock.
-pub(super) fn came_back(before: (i64, i64), after: (i64, i64), count: i64) -> Result<(), String> {
+pub(super) fn released(before: (i64, i64), after: (i64, i64), count: i64) -> Result<(), String> {
     let expected = (before.0 + count, before.1 - count);
     if after == expected {
         Ok(())

@@ -8,7 +8,7 @@ use order::Deadline;
 use serde_json::{Value, json};
 use signed::conformance::is;
 
-use super::probes::{Probes, came_back, close, keyed, one, pay};
+use super::probes::{Probes, close, keyed, one, pay, released};
 
 pub(super) async fn batch(probes: &Probes) -> Result<(), String> {
     let all = probes.overdue("batch", 512).await?;
@@ -25,16 +25,14 @@ pub(super) async fn one_bad(probes: &Probes) -> Result<(), String> {
     items[51]["if"]["revision"] = json!("of another time");
     let outcomes = probes.settle(&items).await?;
     for (number, outcome) in outcomes.iter().enumerate() {
-        let expected = if number == 50 {
-            "unknown"
-        } else if number == 51 {
-            "changed"
-        } else {
-            "done"
+        let expected = match number {
+            50 => "unknown",
+            51 => "changed",
+            _ => "done",
         };
         is(&format!("item {number}"), outcome, &[expected])?;
     }
-    came_back(before, probes.stock().await?, 98)
+    released(before, probes.stock().await?, 98)
 }
 
 pub(super) async fn duplicate(probes: &Probes) -> Result<(), String> {
@@ -43,7 +41,7 @@ pub(super) async fn duplicate(probes: &Probes) -> Result<(), String> {
     let item = close(&probe);
     probes.settle(&[item.clone(), item]).await?;
     is("status", &probes.reload(&probe).await?.status, &["closed"])?;
-    came_back(before, probes.stock().await?, 1)
+    released(before, probes.stock().await?, 1)
 }
 
 pub(super) async fn closes_at_once(probes: &Probes) -> Result<(), String> {
@@ -56,7 +54,7 @@ pub(super) async fn closes_at_once(probes: &Probes) -> Result<(), String> {
         is("outcome", &outcome, &["done", "changed", "locked", "later"])?;
         done += usize::from(outcome == "done");
     }
-    came_back(before, probes.stock().await?, 1)?;
+    released(before, probes.stock().await?, 1)?;
     if done == 1 { Ok(()) } else { Err(format!("{done} closes are `done`")) }
 }
 
@@ -68,7 +66,7 @@ pub(super) async fn same_close_at_once(probes: &Probes) -> Result<(), String> {
         is("outcome", &outcomes?.remove(0), &["done", "locked", "later"])?;
     }
     once_more(probes, &items).await?;
-    came_back(before, probes.stock().await?, 1)
+    released(before, probes.stock().await?, 1)
 }
 
 /// Repeats the items until they are done. An interrupted call may lock their orders for a while.
@@ -119,7 +117,7 @@ pub(super) async fn cut_off(probes: &Probes) -> Result<(), String> {
         let closed = statuses.iter().filter(|status| *status == "closed").count();
         statuses.iter().try_for_each(|status| is("status", status, &["pending", "closed"]))?;
         let stock = probes.stock().await?;
-        match came_back(before, stock, i64::try_from(closed).unwrap_or(0)) {
+        match released(before, stock, i64::try_from(closed).unwrap_or(0)) {
             Ok(()) => break,
             // The interrupted call may still be running.
             Err(why) if tokio::time::Instant::now() > deadline => return Err(format!("{closed} are closed; {why}")),
@@ -129,7 +127,7 @@ pub(super) async fn cut_off(probes: &Probes) -> Result<(), String> {
     for part in &parts {
         once_more(probes, part).await?;
     }
-    came_back(before, probes.stock().await?, 60)
+    released(before, probes.stock().await?, 60)
 }
 
 pub(super) async fn overdue(probes: &Probes) -> Result<(), String> {
