@@ -201,8 +201,9 @@ impl Language {
     }
 }
 
-/// Reason why a call to a gateway gave no usable response. A fault says nothing about the state of the trade.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+/// Reason why a call to a gateway gave no usable response. A fault proves nothing about the state of the trade.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, strum::IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 pub enum GatewayFault {
     /// The gateway did not respond, or cannot respond now. The same request may succeed later.
     #[error("no answer: {0}")]
@@ -233,36 +234,16 @@ impl GatewayFault {
     /// Returns a short, stable name of the kind, for metrics and logs.
     #[must_use]
     pub fn kind(&self) -> &'static str {
-        match self {
-            Self::Transient(_) => "transient",
-            Self::RateLimited(_) => "rate_limited",
-            Self::Unauthenticated(_) => "unauthenticated",
-            Self::Misconfigured(_) => "misconfigured",
-            Self::Rejected { .. } => "rejected",
-            Self::Protocol(_) => "protocol",
-        }
+        self.into()
     }
-}
 
-impl GatewayFault {
     /// Returns true if the merchant has too little money at the gateway for a refund.
     #[must_use]
     pub fn lacks_money(&self) -> bool {
         // `NOT_ENOUGH` at WeChat Pay, `ACQ.SELLER_BALANCE_NOT_ENOUGH` at Alipay.
         matches!(self, Self::Rejected { code, .. } if code.to_ascii_uppercase().contains("NOT_ENOUGH"))
     }
-}
 
-/// Returns the fault for an unsigned error about the state of a trade. It may come from a proxy, so it says nothing
-/// about the trade.
-pub(crate) fn unsigned(refusal: &impl fmt::Debug) -> GatewayFault {
-    GatewayFault::Protocol(format!("{refusal:?}, which counts only with a signature"))
-}
-
-/// Maximum difference between the clocks that is not mentioned. Gateways reject signatures from 300 s or more.
-const SKEW_MAX: time::Duration = time::Duration::seconds(60);
-
-impl GatewayFault {
     /// Adds a hint to an authentication fault if this machine's clock differs from the gateway's.
     pub(crate) fn with_clock(self, headers: &HeaderMap, now: OffsetDateTime) -> Self {
         let Self::Unauthenticated(detail) = self else { return self };
@@ -277,10 +258,37 @@ impl GatewayFault {
     }
 }
 
+/// Returns the fault for an unsigned error about the state of a trade. It may come from a proxy, so it proves nothing
+/// about the trade.
+pub(crate) fn unsigned(refusal: &impl fmt::Debug) -> GatewayFault {
+    GatewayFault::Protocol(format!("{refusal:?}, which counts only with a signature"))
+}
+
+/// Maximum difference between the clocks that is not mentioned. Gateways reject signatures from 300 s or more.
+const SKEW_MAX: time::Duration = time::Duration::seconds(60);
+
+/// Returns the fault for a message that cannot be trusted or understood.
+pub(crate) fn invalid(detail: &str) -> GatewayFault {
+    GatewayFault::Protocol(detail.to_owned())
+}
+
+/// Checks that a response has the requested number. `subject` is the kind of thing that it describes.
+pub(crate) fn check_number(reported: &str, requested: &str, subject: &str) -> Result<(), GatewayFault> {
+    if reported == requested { Ok(()) } else { Err(invalid(&format!("it describes another {subject}"))) }
+}
+
 impl From<TransportFault> for GatewayFault {
     fn from(fault: TransportFault) -> Self {
         Self::Transient(fault.what)
     }
+}
+
+/// Describes the discrepancy of a trade that belongs to another application.
+pub(crate) fn foreign_application(app_id: &str, configured: &[String]) -> String {
+    format!(
+        "the trade belongs to application {app_id}, which is not among the configured ones: {}",
+        configured.join(", ")
+    )
 }
 
 /// Splits a list at commas, ASCII or Chinese ones.

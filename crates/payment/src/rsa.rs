@@ -10,6 +10,7 @@ use x509_cert::der::Decode;
 use x509_cert::spki::SubjectPublicKeyInfoRef;
 
 use crate::GatewayFault;
+use crate::gateway::invalid;
 
 /// Error for a key that cannot be used; the text gives the reason.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -80,5 +81,5 @@ pub(crate) fn sign(key: &RsaKeyPair, message: &[u8]) -> Result<String, GatewayFa
 pub(crate) fn verify(public_key_der: &[u8], message: &[u8], signature: &[u8]) -> Result<(), GatewayFault> {
     UnparsedPublicKey::new(&RSA_PKCS1_2048_8192_SHA256, public_key_der)
         .verify(message, signature)
-        .map_err(|_| GatewayFault::Protocol("the signature is wrong".to_owned()))
+        .map_err(|_| invalid("the signature is wrong"))
 }

@@ -14,7 +14,7 @@ use signed::{Environment, ReplayGuard, Secrets, json_request};
 use time::OffsetDateTime;
 use url::Url;
 
-use crate::gateway::{optional_minor_units, parse_json as parse, shortened};
+use crate::gateway::{check_number, invalid, optional_minor_units, parse_json as parse, shortened};
 use crate::{GatewayFault, Notification, PaymentGateway, Refund, RefundRequest, RefundState};
 
 /// Settings of a payment service.
@@ -90,12 +90,12 @@ impl SignedHttp {
         Ok((status, response.into_body()))
     }
 
-    fn verify(&self, headers: &HeaderMap, first: &str, body: &[u8], once: bool) -> Result<(), GatewayFault> {
+    fn verify(&self, headers: &HeaderMap, first: &str, body: &[u8], refuses_replays: bool) -> Result<(), GatewayFault> {
         let now = self.environment.clock.now();
         let nonce =
             self.secrets.verify(headers, first, body, now).map_err(|bad| GatewayFault::Protocol(bad.to_string()))?;
-        if once && !self.replays.is_new(nonce, now) {
-            return Err(GatewayFault::Protocol("the response was sent before".to_owned()));
+        if refuses_replays && !self.replays.is_new(nonce, now) {
+            return Err(invalid("the response was sent before"));
         }
         Ok(())
     }
@@ -147,7 +147,7 @@ enum NotificationBody {
 }
 
 impl TradeBody {
-    fn trade(self, said: &[u8]) -> Trade {
+    fn trade(self, signed_body: &[u8]) -> Trade {
         let amount = self.amount_minor.zip(self.currency);
         Trade {
             transaction_id: self.transaction_id.filter(|id| !id.is_empty()),
@@ -155,7 +155,7 @@ impl TradeBody {
             amount: amount.map(|(minor, currency)| Money { minor, currency }),
             combined: self.combined.unwrap_or(false),
             refunded_minor: self.refunded_minor.unwrap_or(0),
-            said: said.to_vec(),
+            said: signed_body.to_vec(),
             ..Trade::in_state(trade_state(&self.state))
         }
     }
@@ -195,8 +195,8 @@ impl PaymentGateway for SignedHttp {
     /// Returns the URL of the service. On this machine, the port is left out, because it may change with each start.
     fn account(&self) -> String {
         let mut url = self.base_url.clone();
-        let here = matches!(url.host_str(), Some("localhost" | "127.0.0.1" | "[::1]"));
-        if here {
+        let is_local = matches!(url.host_str(), Some("localhost" | "127.0.0.1" | "[::1]"));
+        if is_local {
             let _ = url.set_port(None);
         }
         url.as_str().trim_end_matches('/').to_owned()
@@ -207,12 +207,10 @@ impl PaymentGateway for SignedHttp {
         match status {
             StatusCode::OK => {
                 let trade: TradeBody = parse(&body)?;
-                if trade.trade_no != trade_no {
-                    return Err(GatewayFault::Protocol("it describes another trade".to_owned()));
-                }
+                check_number(&trade.trade_no, trade_no, "trade")?;
                 Ok(trade.trade(&body))
             }
-            _ if says(&body, "trade_not_found") => Ok(Trade::in_state(TradeState::NotFound)),
+            _ if has_code(&body, "trade_not_found") => Ok(Trade::in_state(TradeState::NotFound)),
             status => Err(unexpected(status, &body)),
         }
     }
@@ -230,9 +228,9 @@ impl PaymentGateway for SignedHttp {
                 "in_progress" => Ok(CloseOutcome::InProgress),
                 "too_early" => Ok(CloseOutcome::TooEarly),
                 "unsupported" => Ok(CloseOutcome::Unsupported),
-                _ => Err(GatewayFault::Protocol("the outcome of the close is unknown".to_owned())),
+                _ => Err(invalid("the outcome of the close is unknown")),
             },
-            _ if says(&body, "trade_not_found") => Ok(CloseOutcome::NotFound),
+            _ if has_code(&body, "trade_not_found") => Ok(CloseOutcome::NotFound),
             // Another request is closing the trade at this moment.
             StatusCode::CONFLICT => Ok(CloseOutcome::InProgress),
             status => Err(unexpected(status, &body)),
@@ -250,8 +248,10 @@ impl PaymentGateway for SignedHttp {
         });
         let (status, body) = self.call(Method::POST, "/refunds", Some(&wanted), Some(&request.refund_no)).await?;
         match status {
-            StatusCode::OK | StatusCode::CREATED | StatusCode::ACCEPTED => about(parse(&body)?, &request.refund_no),
-            StatusCode::CONFLICT if !says(&body, "refund_refused") => {
+            StatusCode::OK | StatusCode::CREATED | StatusCode::ACCEPTED => {
+                requested_refund(parse(&body)?, &request.refund_no)
+            }
+            StatusCode::CONFLICT if !has_code(&body, "refund_refused") => {
                 Err(GatewayFault::Transient("the same refund is still in progress".to_owned()))
             }
             status => Err(unexpected(status, &body)),
@@ -262,8 +262,8 @@ impl PaymentGateway for SignedHttp {
         let refund_no = &request.refund_no;
         let (status, body) = self.call(Method::GET, &format!("/refunds/{}", escape(refund_no)), None, None).await?;
         match status {
-            StatusCode::OK => about(parse(&body)?, refund_no),
-            _ if says(&body, "refund_not_found") => Ok(Refund { state: RefundState::NotFound, succeeded_at: None }),
+            StatusCode::OK => requested_refund(parse(&body)?, refund_no),
+            _ if has_code(&body, "refund_not_found") => Ok(Refund { state: RefundState::NotFound, succeeded_at: None }),
             status => Err(unexpected(status, &body)),
         }
     }
@@ -282,14 +282,12 @@ impl PaymentGateway for SignedHttp {
     }
 }
 
-fn about(body: RefundBody, refund_no: &str) -> Result<Refund, GatewayFault> {
-    if body.refund_no != refund_no {
-        return Err(GatewayFault::Protocol("it describes another refund".to_owned()));
-    }
+fn requested_refund(body: RefundBody, refund_no: &str) -> Result<Refund, GatewayFault> {
+    check_number(&body.refund_no, refund_no, "refund")?;
     Ok(refund(body))
 }
 
-fn says(body: &[u8], wanted: &str) -> bool {
+fn has_code(body: &[u8], wanted: &str) -> bool {
     code(body).is_some_and(|error| error.code == wanted)
 }
 

@@ -50,11 +50,13 @@ pub async fn verify(settings: &SignedHttpSettings, environment: &Environment, tr
         headers: Vec::new(),
         environment: environment.clone(),
     };
-    let service = Service { nobody: format!("overdue-probe-{}", environment.nonce.next()), caller };
-    let path = format!("/trades/{}", service.nobody);
+    let service = Service { missing_no: format!("overdue-probe-{}", environment.nonce.next()), caller };
+    let path = format!("/trades/{}", service.missing_no);
     let mut checks = signature_checks(&service.caller, &Method::GET, &path, b"", 404).await;
-    let writes =
-        [("/refunds".to_owned(), service.refund_of_nobody().to_string()), (format!("{path}/close"), "{}".to_owned())];
+    let writes = [
+        ("/refunds".to_owned(), service.refund_of_missing_trade().to_string()),
+        (format!("{path}/close"), "{}".to_owned()),
+    ];
     checks.push(every_path_check(&service.caller, &writes).await);
     let without_trades = [
         (
@@ -66,7 +68,7 @@ pub async fn verify(settings: &SignedHttpSettings, environment: &Environment, tr
         ("unknown_refund", "an unknown refund returns 404 `refund_not_found`", service.unknown_refund().await),
         ("refund_of_nothing", "a refund for an unknown trade is rejected", service.refund_of_nothing().await),
     ];
-    checks.extend(without_trades.map(|(name, rule, kept)| Check::of(name, rule, kept)));
+    checks.extend(without_trades.map(|(name, rule, result)| Check::of(name, rule, result)));
     let (name, rule) = ("unpaid", "a trade that can still be paid is `not_paid` or in a similar state");
     match trades.unpaid {
         Some(trade_no) => {
@@ -77,23 +79,21 @@ pub async fn verify(settings: &SignedHttpSettings, environment: &Environment, tr
     }
     match trades.paid {
         Some(trade_no) => {
-            let kept = [service.paid(trade_no).await.map(drop), service.close_paid(trade_no).await];
-            checks.extend(tried(PAID_RULES, kept));
+            let results = [service.paid(trade_no).await.map(drop), service.close_paid(trade_no).await];
+            checks.extend(with_results(PAID_RULES, results));
         }
         None => checks.extend(skipped(PAID_RULES, "--paid names no trade")),
     }
     match trades.refund {
-        Some(trade_no) => {
-            checks.extend(tried(REFUND_RULES, service.refunds(trade_no).await));
-        }
+        Some(trade_no) => checks.extend(with_results(REFUND_RULES, service.refunds(trade_no).await)),
         None => checks.extend(skipped(REFUND_RULES, "--refund names no trade")),
     }
     checks
 }
 
 /// Combines each rule with its result.
-fn tried<const N: usize>(rules: [(&str, &str); N], kept: [Result<(), String>; N]) -> Vec<Check> {
-    rules.into_iter().zip(kept).map(|((name, rule), kept)| Check::of(name, rule, kept)).collect()
+fn with_results<const N: usize>(rules: [(&str, &str); N], results: [Result<(), String>; N]) -> Vec<Check> {
+    rules.into_iter().zip(results).map(|((name, rule), result)| Check::of(name, rule, result)).collect()
 }
 
 fn skipped<'a>(rules: impl IntoIterator<Item = (&'a str, &'a str)>, why: &str) -> Vec<Check> {
@@ -101,17 +101,14 @@ fn skipped<'a>(rules: impl IntoIterator<Item = (&'a str, &'a str)>, why: &str) -
 }
 
 fn all<'a>(rules: impl IntoIterator<Item = (&'a str, &'a str)>, verdict: &Verdict) -> Vec<Check> {
-    let check = |(name, rule): (&str, &str)| {
-        let (name, rule, verdict) = (name.to_owned(), rule.to_owned(), verdict.clone());
-        Check { name, rule, verdict }
-    };
+    let check = |(name, rule): (&str, &str)| Check { name: name.into(), rule: rule.into(), verdict: verdict.clone() };
     rules.into_iter().map(check).collect()
 }
 
 struct Service {
     caller: Caller,
     /// Trade number that does not exist.
-    nobody: String,
+    missing_no: String,
 }
 
 impl Service {
@@ -121,7 +118,7 @@ impl Service {
     }
 
     async fn trade(&self, trade_no: &str) -> Result<TradeBody, String> {
-        let trade: TradeBody = good(&self.query(trade_no).await?)?;
+        let trade: TradeBody = read_success(&self.query(trade_no).await?)?;
         is("trade_no", &trade.trade_no, &[trade_no])?;
         Ok(trade)
     }
@@ -137,25 +134,23 @@ impl Service {
 
     async fn unknown_trade(&self) -> Result<(), String> {
         for number in ["", "-订单-1", "/2024/001", "#1001", " with spaces"] {
-            refused(&self.query(&format!("{}{number}", self.nobody)).await?, "trade_not_found")?;
+            refused(&self.query(&format!("{}{number}", self.missing_no)).await?, "trade_not_found")?;
         }
         Ok(())
     }
 
     async fn unknown_close(&self) -> Result<(), String> {
-        refused(&self.try_close(&self.nobody, &self.key()).await?, "trade_not_found")
+        refused(&self.try_close(&self.missing_no, &self.key()).await?, "trade_not_found")
     }
 
     async fn unknown_refund(&self) -> Result<(), String> {
-        refused(&self.query_refund(&self.nobody).await?, "refund_not_found")
+        refused(&self.query_refund(&self.missing_no).await?, "refund_not_found")
     }
 
     async fn refund_of_nothing(&self) -> Result<(), String> {
-        let answer = self.try_refund(&self.refund_of_nobody()).await?;
-        match answer.status {
-            404 | 409 | 422 => answer.signed.map(drop),
-            status => Err(format!("the response is HTTP {status}")),
-        }
+        let answer = self.try_refund(&self.refund_of_missing_trade()).await?;
+        check_status(&answer, &[404, 409, 422])?;
+        answer.signed.map(drop)
     }
 
     async fn unpaid(&self, trade_no: &str) -> Result<(), String> {
@@ -176,12 +171,12 @@ impl Service {
         if are("too_early") {
             return skipped(CLOSE_RULES, "the gateway does not close trades that are this new: name an older one");
         }
-        let kept = [
+        let results = [
             self.close(trade_no, outcomes).await,
             self.close_again(trade_no).await,
             self.close_same_key(trade_no).await,
         ];
-        tried(CLOSE_RULES, kept)
+        with_results(CLOSE_RULES, results)
     }
 
     async fn close(&self, trade_no: &str, outcomes: Result<Vec<String>, String>) -> Result<(), String> {
@@ -202,8 +197,8 @@ impl Service {
 
     async fn close_same_key(&self, trade_no: &str) -> Result<(), String> {
         let key = self.key();
-        let first: Value = good(&self.try_close(trade_no, &key).await?)?;
-        let second: Value = good(&self.try_close(trade_no, &key).await?)?;
+        let first: Value = read_success(&self.try_close(trade_no, &key).await?)?;
+        let second: Value = read_success(&self.try_close(trade_no, &key).await?)?;
         if first == second { Ok(()) } else { Err(format!("the first response is {first}, the second {second}")) }
     }
 
@@ -231,7 +226,7 @@ impl Service {
     }
 
     fn refund_no(&self) -> String {
-        format!("{}-refund", self.nobody)
+        format!("{}-refund", self.missing_no)
     }
 
     fn refund_of(&self, trade: &TradeBody) -> Value {
@@ -242,9 +237,9 @@ impl Service {
     }
 
     /// The refund has a number of its own, because a service may reject a number for ever after it has done so once.
-    fn refund_of_nobody(&self) -> Value {
+    fn refund_of_missing_trade(&self) -> Value {
         json!({
-            "refund_no": format!("{}-refused", self.nobody), "trade_no": self.nobody, "transaction_id": self.nobody,
+            "refund_no": format!("{}-refused", self.missing_no), "trade_no": self.missing_no, "transaction_id": self.missing_no,
             "amount_minor": 1, "currency": "CNY", "reason": "a probe",
         })
     }
@@ -293,9 +288,7 @@ impl Service {
     }
 
     fn is_ours(&self, answer: &Answer) -> Result<(), String> {
-        if !matches!(answer.status, 200..=202) {
-            return Err(format!("the response is HTTP {}", answer.status));
-        }
+        check_status(answer, &[200, 201, 202])?;
         let refund: RefundBody = read(answer)?;
         is("refund_no", &refund.refund_no, &[&self.refund_no()])?;
         is("state", &refund.state, &["processing", "succeeded"])
@@ -308,15 +301,17 @@ fn outcome(answer: &Answer) -> Result<String, String> {
     if answer.status == 409 {
         return Ok("in_progress".to_owned());
     }
-    Ok(good::<CloseBody>(answer)?.outcome)
+    Ok(read_success::<CloseBody>(answer)?.outcome)
 }
 
 /// Returns the body of a successful, signed response.
-fn good<T: DeserializeOwned>(answer: &Answer) -> Result<T, String> {
-    if answer.status != 200 {
-        return Err(format!("the response is HTTP {}", answer.status));
-    }
+fn read_success<T: DeserializeOwned>(answer: &Answer) -> Result<T, String> {
+    check_status(answer, &[200])?;
     read(answer)
+}
+
+fn check_status(answer: &Answer, expected: &[u16]) -> Result<(), String> {
+    if expected.contains(&answer.status) { Ok(()) } else { Err(format!("the response is HTTP {}", answer.status)) }
 }
 
 /// Reads a response as the worker does.
@@ -332,8 +327,6 @@ fn code(answer: &Answer) -> Result<String, String> {
 }
 
 fn refused(answer: &Answer, code: &str) -> Result<(), String> {
-    if answer.status != 404 {
-        return Err(format!("the response is HTTP {}", answer.status));
-    }
+    check_status(answer, &[404])?;
     is("code", &self::code(answer)?, &[code])
 }

@@ -8,6 +8,7 @@ use time::{OffsetDateTime, PrimitiveDateTime, UtcOffset};
 use url::form_urlencoded::Serializer;
 
 use crate::GatewayFault;
+use crate::gateway::invalid;
 
 /// Returns the text that is signed: pairs `name=value` without empty values, sorted by name and joined by `&`.
 pub(super) fn text_to_sign(parameters: &BTreeMap<&str, &str>) -> String {
@@ -32,7 +33,7 @@ pub(super) fn beijing_text(at: OffsetDateTime) -> String {
 pub(super) fn instant(text: Option<&str>) -> Result<Option<OffsetDateTime>, GatewayFault> {
     let Some(text) = text.filter(|text| !text.is_empty()) else { return Ok(None) };
     let local = PrimitiveDateTime::parse(text, TIME)
-        .map_err(|_| GatewayFault::Protocol("a time does not have the form 2014-07-24 03:07:50".to_owned()))?;
+        .map_err(|_| invalid("a time does not have the form 2014-07-24 03:07:50"))?;
     Ok(Some(local.assume_offset(BEIJING).to_offset(UtcOffset::UTC)))
 }
 
@@ -43,7 +44,7 @@ pub(super) fn yuan(minor: i64) -> String {
 
 /// Parses an amount without floating-point numbers: `19.99` becomes 1999.
 pub(super) fn minor(yuan: &str) -> Result<i64, GatewayFault> {
-    let wrong = || GatewayFault::Protocol("an amount does not have the form 19.99".to_owned());
+    let wrong = || invalid("an amount does not have the form 19.99");
     let (whole, cents) = yuan.split_once('.').unwrap_or((yuan, ""));
     let digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
     if whole.is_empty() || cents.len() > 2 || !digits(whole) || !digits(cents) {

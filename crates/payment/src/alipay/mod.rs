@@ -28,7 +28,7 @@ use url::Url;
 use self::codes::{Refusal, refusal, trade_state};
 use self::form::{beijing_text, encoded, instant, minor, text_to_sign, yuan};
 use self::notice::Notice;
-use crate::gateway::{listed, parse_json, unsigned};
+use crate::gateway::{check_number, foreign_application, invalid, listed, parse_json, unsigned};
 use crate::{
     Acknowledgement, BadKey, GatewayFault, Language, Notification, PaymentGateway, Refund, RefundRequest, RefundState,
     rsa,
@@ -126,9 +126,7 @@ impl Alipay {
         let response = self.environment.transport.send(request).await?;
         match response.status().as_u16() {
             200 => match self.read(method, response.body())? {
-                Answer::Refused(Refusal::Fault(fault)) => {
-                    Err(fault.with_clock(response.headers(), self.environment.clock.now()))
-                }
+                Err(Refusal::Fault(fault)) => Err(fault.with_clock(response.headers(), self.environment.clock.now())),
                 answer => Ok(answer),
             },
             429 => Err(GatewayFault::RateLimited("HTTP 429".to_owned())),
@@ -147,12 +145,12 @@ impl Alipay {
         let verified = match signature.as_deref() {
             // Alipay's own SDKs also accept a signature of the text without escaped slashes.
             Some(signature) => self.verify(&[node.as_bytes(), node.replace("\\/", "/").as_bytes()], signature),
-            None => Err(GatewayFault::Protocol("the signature is missing".to_owned())),
+            None => Err(invalid("the signature is missing")),
         };
         let head: Head = parse_json(node.as_bytes())?;
         if head.code == SUCCESS {
             verified?;
-            return Ok(Answer::Success(node.as_bytes().to_vec()));
+            return Ok(Ok(node.as_bytes().to_vec()));
         }
         let (sub_code, detail) = (head.sub_code.unwrap_or_default(), head.sub_msg.or(head.msg).unwrap_or_default());
         let refusal = refusal(&head.code, &sub_code, &detail);
@@ -163,7 +161,7 @@ impl Alipay {
             None if matches!(refusal, Refusal::Fault(_)) => {}
             None => return Err(unsigned(&refusal)),
         }
-        Ok(Answer::Refused(refusal))
+        Ok(Err(refusal))
     }
 
     /// Returns the application that signs the requests.
@@ -173,12 +171,10 @@ impl Alipay {
 
     /// Checks that one of these texts was signed with one of the gateway's keys.
     fn verify(&self, messages: &[&[u8]], signature: &str) -> Result<(), GatewayFault> {
-        let signature = BASE64
-            .decode(signature.as_bytes())
-            .map_err(|_| GatewayFault::Protocol("the signature is not base64".to_owned()))?;
+        let signature = BASE64.decode(signature.as_bytes()).map_err(|_| invalid("the signature is not base64"))?;
         let is_signed =
             |message: &&[u8]| self.public_keys.iter().any(|key| rsa::verify(key, message, &signature).is_ok());
-        if messages.iter().any(is_signed) { Ok(()) } else { Err(GatewayFault::Protocol(WRONG_SIGNATURE.to_owned())) }
+        if messages.iter().any(is_signed) { Ok(()) } else { Err(invalid(WRONG_SIGNATURE)) }
     }
 
     fn refund_content(request: &RefundRequest) -> Value {
@@ -196,11 +192,8 @@ const WRONG_SIGNATURE: &str = "the signature is wrong, or OVERDUE_ALIPAY_PUBLIC_
 /// Code of a successful call.
 const SUCCESS: &str = "10000";
 
-enum Answer {
-    /// Signed node with the result.
-    Success(Vec<u8>),
-    Refused(Refusal),
-}
+/// Verified response: the signed node with the result, or the error.
+type Answer = Result<Vec<u8>, Refusal>;
 
 #[derive(Deserialize)]
 struct Head {
@@ -237,7 +230,7 @@ fn trade(
     transaction_id: Option<&str>,
     amount: Option<&str>,
     paid_at: Option<&str>,
-    said: &[u8],
+    signed_body: &[u8],
 ) -> Result<Trade, GatewayFault> {
     let paid_at = instant(paid_at)?;
     let amount = amount.map(minor).transpose()?;
@@ -250,7 +243,7 @@ fn trade(
         paid_at,
         amount: amount.map(|minor| Money { minor, currency: CURRENCY.to_owned() }),
         refunded_minor,
-        said: said.to_vec(),
+        said: signed_body.to_vec(),
         ..Trade::in_state(state)
     })
 }
@@ -291,26 +284,22 @@ impl PaymentGateway for Alipay {
 
     async fn query(&self, trade_no: &str) -> Result<Trade, GatewayFault> {
         match self.call("alipay.trade.query", &json!({ "out_trade_no": trade_no })).await? {
-            Answer::Success(node) => {
+            Ok(node) => {
                 let body: TradeBody = parse_json(&node)?;
-                if body.out_trade_no != trade_no {
-                    return Err(GatewayFault::Protocol("it describes another trade".to_owned()));
-                }
+                check_number(&body.out_trade_no, trade_no, "trade")?;
                 let (id, amount) = (body.trade_no.as_deref(), body.total_amount.as_deref());
                 trade(&body.trade_status, id, amount, body.send_pay_date.as_deref(), &node)
             }
-            Answer::Refused(Refusal::NotFound) => Ok(Trade::in_state(TradeState::NotFound)),
-            Answer::Refused(refusal) => Err(refusal.into_fault()),
+            Err(Refusal::NotFound) => Ok(Trade::in_state(TradeState::NotFound)),
+            Err(refusal) => Err(refusal.into_fault()),
         }
     }
 
     /// Closes the trade with `alipay.trade.close`. The call `alipay.trade.cancel` must never be used, because it
     /// refunds a paid trade.
     async fn close(&self, trade_no: &str) -> Result<CloseOutcome, GatewayFault> {
-        match self.call("alipay.trade.close", &json!({ "out_trade_no": trade_no })).await? {
-            Answer::Success(_) => Ok(CloseOutcome::Accepted),
-            Answer::Refused(refusal) => refusal.of_close(),
-        }
+        let answer = self.call("alipay.trade.close", &json!({ "out_trade_no": trade_no })).await?;
+        answer.map_or_else(Refusal::of_close, |_| Ok(CloseOutcome::Accepted))
     }
 
     async fn refund(&self, request: &RefundRequest) -> Result<Refund, GatewayFault> {
@@ -321,24 +310,20 @@ impl PaymentGateway for Alipay {
         let mut content = Self::refund_content(request);
         content["refund_amount"] = json!(yuan(request.amount.minor));
         content["refund_reason"] = json!(request.reason);
-        match self.call("alipay.trade.refund", &content).await? {
-            Answer::Success(node) => {
-                let body: RefundBody = parse_json(&node)?;
-                // `N` means that this call moved no money: the refund may have been made before, or may be in progress.
-                let moved = body.fund_change.as_deref() == Some("Y");
-                let state = if moved { RefundState::Succeeded } else { RefundState::Processing };
-                Ok(Refund { state, succeeded_at: None })
-            }
-            Answer::Refused(refusal) => Err(refusal.into_fault()),
-        }
+        let node = self.call("alipay.trade.refund", &content).await?.map_err(Refusal::into_fault)?;
+        let body: RefundBody = parse_json(&node)?;
+        // `N` means that this call moved no money: the refund may have been made before, or may be in progress.
+        let moved = body.fund_change.as_deref() == Some("Y");
+        let state = if moved { RefundState::Succeeded } else { RefundState::Processing };
+        Ok(Refund { state, succeeded_at: None })
     }
 
     async fn query_refund(&self, request: &RefundRequest) -> Result<Refund, GatewayFault> {
         match self.call("alipay.trade.fastpay.refund.query", &Self::refund_content(request)).await? {
-            Answer::Success(node) => {
+            Ok(node) => {
                 let body: RefundQueryBody = parse_json(&node)?;
-                if body.out_request_no.as_ref().is_some_and(|number| *number != request.refund_no) {
-                    return Err(GatewayFault::Protocol("it describes another refund".to_owned()));
+                if let Some(reported) = &body.out_request_no {
+                    check_number(reported, &request.refund_no, "refund")?;
                 }
                 let state = match body.refund_status.as_deref() {
                     Some("REFUND_SUCCESS") => RefundState::Succeeded,
@@ -348,8 +333,8 @@ impl PaymentGateway for Alipay {
                 };
                 Ok(Refund { state, succeeded_at: None })
             }
-            Answer::Refused(Refusal::NotFound) => Ok(Refund { state: RefundState::NotFound, succeeded_at: None }),
-            Answer::Refused(refusal) => Err(refusal.into_fault()),
+            Err(Refusal::NotFound) => Ok(Refund { state: RefundState::NotFound, succeeded_at: None }),
+            Err(refusal) => Err(refusal.into_fault()),
         }
     }
 
@@ -363,7 +348,7 @@ impl PaymentGateway for Alipay {
         let parameters = notice.texts()?;
         let get = |name: &str| parameters.get(name).map(String::as_str);
         let missing = |name: &str| GatewayFault::Protocol(format!("{name} is missing"));
-        let signature = get("sign").ok_or_else(|| GatewayFault::Protocol("the signature is missing".to_owned()))?;
+        let signature = get("sign").ok_or_else(|| invalid("the signature is missing"))?;
         self.verify(&notice.texts_to_sign().each_ref().map(Vec::as_slice), signature)?;
         let Some(status) = get("trade_status") else {
             return Ok(Notification::Other(get("notify_type").unwrap_or("unknown").to_owned()));
@@ -376,11 +361,7 @@ impl PaymentGateway for Alipay {
         }
         let app_id = get("app_id").ok_or_else(|| missing("app_id"))?;
         if !self.app_ids.iter().any(|own| own == app_id) {
-            let configured = self.app_ids.join(", ");
-            let discrepancy = format!(
-                "the trade belongs to application {app_id}, which is not among the configured ones: {configured}"
-            );
-            trade.discrepancy = Some(discrepancy);
+            trade.discrepancy = Some(foreign_application(app_id, &self.app_ids));
         }
         Ok(Notification::Trade { trade_no, trade })
     }

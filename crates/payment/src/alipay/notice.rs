@@ -7,7 +7,7 @@ use encoding_rs::Encoding;
 use percent_encoding::percent_decode;
 
 use crate::GatewayFault;
-use crate::gateway::shortened;
+use crate::gateway::{invalid, shortened};
 
 /// Form with its names and values as they were signed: percent-decoded, and still in the original encoding.
 pub(super) struct Notice {
@@ -47,7 +47,7 @@ impl Notice {
     pub(super) fn texts(&self) -> Result<BTreeMap<String, String>, GatewayFault> {
         let charset = self.pairs.get(&b"charset"[..]).filter(|charset| !charset.is_empty());
         let encoding = charset.map_or(Some(encoding_rs::UTF_8), |charset| Encoding::for_label(charset));
-        let encoding = encoding.ok_or_else(|| GatewayFault::Protocol("the charset is not supported".to_owned()))?;
+        let encoding = encoding.ok_or_else(|| invalid("the charset is not supported"))?;
         let text = |bytes: &[u8]| encoding.decode_without_bom_handling(bytes).0.into_owned();
         let filled = self.pairs.iter().filter(|(_, value)| !value.is_empty());
         Ok(filled.map(|(name, value)| (text(name), text(value))).collect())

@@ -8,7 +8,7 @@ use time::format_description::well_known::Rfc3339;
 
 use super::codes::{Refusal, refund_state, refusal, trade_state};
 use super::keys::Encrypted;
-use crate::gateway::{minor_units, parse_json, shortened};
+use crate::gateway::{check_number, foreign_application, invalid, minor_units, parse_json, shortened};
 use crate::{GatewayFault, Refund, RefundRequest, RefundState};
 
 #[derive(Deserialize, Default)]
@@ -75,20 +75,15 @@ impl Transaction {
         Self { appid: Some(appid.to_owned()), ..self }
     }
 
-    /// Converts the trade. The result has a discrepancy if the trade belongs to another merchant or application. `said`
+    /// Converts the trade. The result has a discrepancy if the trade belongs to another merchant or application. `signed_body`
     /// is the signed text.
-    pub(super) fn into_trade(self, mchid: &str, appids: &[String], said: &[u8]) -> Result<Trade, GatewayFault> {
+    pub(super) fn into_trade(self, mchid: &str, appids: &[String], signed_body: &[u8]) -> Result<Trade, GatewayFault> {
         let state = trade_state(&self.trade_state);
         let discrepancy = if self.mchid != mchid {
             Some(format!("the trade belongs to merchant {}, not {mchid}", self.mchid))
         } else {
             let foreign = self.appid.as_ref().filter(|other| state == TradeState::Paid && !appids.contains(other));
-            foreign.map(|other| {
-                format!(
-                    "the trade belongs to application {other}, which is not among the configured ones: {}",
-                    appids.join(", ")
-                )
-            })
+            foreign.map(|other| foreign_application(other, appids))
         };
         Ok(Trade {
             state,
@@ -99,7 +94,7 @@ impl Transaction {
             // The state is `REFUND` as soon as any part was refunded.
             refunded_minor: 0,
             discrepancy,
-            said: said.to_vec(),
+            said: signed_body.to_vec(),
         })
     }
 }
@@ -108,9 +103,7 @@ impl RefundBody {
     /// Reads a refund, which must have this number. If it belongs to another payment, there is no refund of this one.
     pub(super) fn read(body: &[u8], request: &RefundRequest) -> Result<Refund, GatewayFault> {
         let body: Self = parse_json(body)?;
-        if body.out_refund_no != request.refund_no {
-            return Err(GatewayFault::Protocol("it describes another refund".to_owned()));
-        }
+        check_number(&body.out_refund_no, &request.refund_no, "refund")?;
         if body.transaction_id.is_some_and(|transaction_id| transaction_id != request.transaction_id) {
             return Ok(Refund { state: RefundState::NotFound, succeeded_at: None });
         }
@@ -133,5 +126,5 @@ fn cny() -> String {
 fn instant(text: Option<&str>) -> Result<Option<OffsetDateTime>, GatewayFault> {
     let Some(text) = text.filter(|text| !text.is_empty()) else { return Ok(None) };
     let instant = OffsetDateTime::parse(text, &Rfc3339);
-    instant.map(Some).map_err(|_| GatewayFault::Protocol("a time is not in RFC 3339 form".to_owned()))
+    instant.map(Some).map_err(|_| invalid("a time is not in RFC 3339 form"))
 }

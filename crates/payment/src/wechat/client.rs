@@ -17,7 +17,7 @@ use super::bodies::{ErrorBody, Transaction};
 use super::codes::Refusal;
 use super::keys::{Certificates, Encrypted, KeyRing, VerificationKey};
 use super::signature::{self, SIGNATURE, Signed};
-use crate::gateway::{listed, parse_json as parse, unsigned};
+use crate::gateway::{invalid, listed, parse_json as parse, unsigned};
 use crate::{BadKey, GatewayFault, Language, rsa};
 
 /// Settings of a merchant at WeChat Pay.
@@ -57,7 +57,7 @@ pub(super) struct Client {
     environment: Environment,
     replays: ReplayGuard,
     /// Time at which the certificates were last fetched.
-    certificates_asked_at: Mutex<Option<OffsetDateTime>>,
+    certificates_fetched_at: Mutex<Option<OffsetDateTime>>,
 }
 
 /// Prefix of the IDs of public keys.
@@ -68,19 +68,14 @@ const PUBLIC_KEY: &str = "PUB_KEY_ID_";
 const PUBLIC_KEY_ADVICE: &str = "download the public key of WeChat Pay from the merchant platform (API security), and set OVERDUE_WECHAT_PUBLIC_KEY_FILE and OVERDUE_WECHAT_PUBLIC_KEY_ID";
 
 /// Minimum time between two fetches of certificates, so that forged serial numbers do not cause a fetch each.
-const CERTIFICATES_ASKED_EVERY: Duration = Duration::from_secs(10);
+const CERTIFICATES_FETCHED_EVERY: Duration = Duration::from_secs(10);
 
 impl Client {
     /// Creates a client. It sends nothing yet.
     pub(super) fn new(settings: WeChatSettings, environment: Environment) -> Result<Self, BadKey> {
         let key = rsa::private_key(settings.private_key_pem.expose_secret().as_bytes())?;
-        let api_v3_key = settings
-            .api_v3_key
-            .expose_secret()
-            .trim()
-            .as_bytes()
-            .try_into()
-            .map_err(|_| BadKey("the APIv3 key must have 32 bytes".to_owned()))?;
+        let api_v3_key = settings.api_v3_key.expose_secret().trim().as_bytes().try_into();
+        let api_v3_key = api_v3_key.map_err(|_| BadKey("the APIv3 key must have 32 bytes".to_owned()))?;
         let public_key_id =
             settings.keys.iter().map(|key| &key.serial).find(|serial| serial.starts_with(PUBLIC_KEY)).cloned();
         Ok(Self {
@@ -94,7 +89,7 @@ impl Client {
             public_key_id,
             environment,
             replays: ReplayGuard::default(),
-            certificates_asked_at: Mutex::new(None),
+            certificates_fetched_at: Mutex::new(None),
         })
     }
 
@@ -112,7 +107,7 @@ impl Client {
         let status = response.status();
         if status == StatusCode::OK || status == StatusCode::NO_CONTENT {
             self.verify(response.headers(), response.body(), Replays::Refused).await?;
-            return Ok(Answer::Success(response.into_body()));
+            return Ok(Ok(response.into_body()));
         }
         let refusal = ErrorBody::refusal(&response);
         // The gateway also signs errors. An error about the state of a trade is accepted only with a signature, because
@@ -123,12 +118,12 @@ impl Client {
             }
             self.verify(response.headers(), response.body(), Replays::Refused).await?;
         }
-        Ok(Answer::Refused(refusal.with_clock(response.headers(), self.environment.clock.now())))
+        Ok(Err(refusal.with_clock(response.headers(), self.environment.clock.now())))
     }
 
     /// Converts a trade, with a discrepancy if it belongs to somebody else.
-    pub(super) fn trade(&self, transaction: Transaction, said: &[u8]) -> Result<Trade, GatewayFault> {
-        transaction.into_trade(&self.mchid, &self.appids, said)
+    pub(super) fn trade(&self, transaction: Transaction, signed_body: &[u8]) -> Result<Trade, GatewayFault> {
+        transaction.into_trade(&self.mchid, &self.appids, signed_body)
     }
 
     /// Decrypts a resource that the gateway has encrypted for the merchant.
@@ -180,21 +175,16 @@ impl Client {
             Some(key) => key,
             None => {
                 self.fetch_certificates(signed.serial).await?;
-                let unknown = || {
-                    let advice = if signed.serial.starts_with(PUBLIC_KEY) {
-                        format!(": {PUBLIC_KEY_ADVICE}")
-                    } else {
-                        String::new()
-                    };
-                    GatewayFault::Protocol(format!("the key {:?} is unknown{advice}", signed.serial))
-                };
+                let advice = signed.serial.starts_with(PUBLIC_KEY).then(|| format!(": {PUBLIC_KEY_ADVICE}"));
+                let unknown =
+                    || invalid(&format!("the key {:?} is unknown{}", signed.serial, advice.unwrap_or_default()));
                 self.keys.find(signed.serial, now).ok_or_else(unknown)?
             }
         };
         signed.verify(&key, body)?;
         // Only nonces of genuine messages are stored, because forgeries could fill the memory.
         if replays == Replays::Refused && !self.replays.is_new(signed.nonce, now) {
-            return Err(GatewayFault::Protocol("the response was sent before".to_owned()));
+            return Err(invalid("the response was sent before"));
         }
         Ok(())
     }
@@ -205,12 +195,12 @@ impl Client {
         if !serial.bytes().all(|byte| byte.is_ascii_hexdigit()) {
             return Ok(());
         }
-        let mut asked_at = self.certificates_asked_at.lock().await;
+        let mut fetched_at = self.certificates_fetched_at.lock().await;
         let now = self.environment.clock.now();
-        if asked_at.is_some_and(|at| now - at < CERTIFICATES_ASKED_EVERY) {
+        if fetched_at.is_some_and(|at| now - at < CERTIFICATES_FETCHED_EVERY) {
             return Ok(());
         }
-        *asked_at = Some(now);
+        *fetched_at = Some(now);
         let response = self.send(Method::GET, "/v3/certificates", Vec::new()).await?;
         if response.status() == StatusCode::NOT_FOUND {
             let detail = format!("WeChat Pay has no platform certificates for this merchant: {PUBLIC_KEY_ADVICE}");
@@ -226,9 +216,7 @@ impl Client {
         let signed = Signed::read(response.headers())?;
         let candidates = KeyRing::new(fetched.clone());
         let signer = candidates.find(signed.serial, now).or_else(|| self.keys.find(signed.serial, now));
-        let signer = signer.ok_or_else(|| {
-            GatewayFault::Protocol("the list of certificates is not signed by any of them".to_owned())
-        })?;
+        let signer = signer.ok_or_else(|| invalid("the list of certificates is not signed by any of them"))?;
         signed.verify(&signer, response.body())?;
         let serials: Vec<&str> = fetched.iter().map(|key| key.serial.as_str()).collect();
         tracing::info!(?serials, "the payment gateway has new certificates");
@@ -245,9 +233,5 @@ pub(super) enum Replays {
     Harmless,
 }
 
-/// Verified response.
-pub(super) enum Answer {
-    /// Signed body.
-    Success(Vec<u8>),
-    Refused(Refusal),
-}
+/// Verified response: the signed body, or the error.
+type Answer = Result<Vec<u8>, Refusal>;

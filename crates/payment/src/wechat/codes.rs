@@ -1,5 +1,5 @@
 //! States and error codes of WeChat Pay. The meaning of an error is in the `code` of its JSON body, which may come with
-//! different HTTP statuses and spellings; the message is for people.
+//! different HTTP statuses and spellings; the message is for operators.
 
 use http::HeaderMap;
 use order::{CloseOutcome, TradeState};
@@ -62,26 +62,24 @@ pub(super) fn refusal(status: u16, code: Option<&str>, message: &str) -> Refusal
         });
     };
     let folded: String = code.chars().filter(|c| *c != '_').collect();
-    match folded.to_ascii_uppercase().as_str() {
-        "ORDERNOTEXIST" => Refusal::NotFound,
-        "RESOURCENOTEXISTS" => Refusal::NoSuchResource,
-        "ORDERPAID" => Refusal::Paid,
-        "ORDERCLOSED" => Refusal::Closed,
-        "USERPAYING" => Refusal::UserPaying,
+    Refusal::Fault(match folded.to_ascii_uppercase().as_str() {
+        "ORDERNOTEXIST" => return Refusal::NotFound,
+        "RESOURCENOTEXISTS" => return Refusal::NoSuchResource,
+        "ORDERPAID" => return Refusal::Paid,
+        "ORDERCLOSED" => return Refusal::Closed,
+        "USERPAYING" => return Refusal::UserPaying,
         "FREQUENCYLIMITED" | "RATELIMITEXCEEDED" | "RATELIMITED" | "FREQUENCYLIMITEXCEED" => {
-            Refusal::Fault(GatewayFault::RateLimited(detail))
+            GatewayFault::RateLimited(detail)
         }
-        "SYSTEMERROR" | "BANKERROR" => Refusal::Fault(GatewayFault::Transient(detail)),
-        "SIGNERROR" | "NOAUTH" => Refusal::Fault(GatewayFault::Unauthenticated(detail)),
-        "PARAMERROR" | "INVALIDREQUEST" | "MCHNOTEXISTS" | "APPIDMCHIDNOTMATCH" => {
-            Refusal::Fault(GatewayFault::Misconfigured(detail))
-        }
-        _ if status == 202 => Refusal::UserPaying,
-        _ if status == 401 => Refusal::Fault(GatewayFault::Unauthenticated(detail)),
-        _ if status == 429 => Refusal::Fault(GatewayFault::RateLimited(detail)),
-        _ if status >= 500 => Refusal::Fault(GatewayFault::Transient(detail)),
-        _ => Refusal::Fault(GatewayFault::Rejected { code: code.to_owned(), detail: message.to_owned() }),
-    }
+        "SYSTEMERROR" | "BANKERROR" => GatewayFault::Transient(detail),
+        "SIGNERROR" | "NOAUTH" => GatewayFault::Unauthenticated(detail),
+        "PARAMERROR" | "INVALIDREQUEST" | "MCHNOTEXISTS" | "APPIDMCHIDNOTMATCH" => GatewayFault::Misconfigured(detail),
+        _ if status == 202 => return Refusal::UserPaying,
+        _ if status == 401 => GatewayFault::Unauthenticated(detail),
+        _ if status == 429 => GatewayFault::RateLimited(detail),
+        _ if status >= 500 => GatewayFault::Transient(detail),
+        _ => GatewayFault::Rejected { code: code.to_owned(), detail: message.to_owned() },
+    })
 }
 
 impl Refusal {
@@ -100,8 +98,7 @@ impl Refusal {
             Self::Paid => Ok(CloseOutcome::AlreadyPaid),
             Self::Closed => Ok(CloseOutcome::AlreadyClosed),
             Self::UserPaying => Ok(CloseOutcome::InProgress),
-            Self::NoSuchResource => Err(self.into_fault()),
-            Self::Fault(fault) => Err(fault),
+            Self::NoSuchResource | Self::Fault(_) => Err(self.into_fault()),
         }
     }
 

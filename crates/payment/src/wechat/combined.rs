@@ -6,10 +6,10 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::bodies::Transaction;
-use super::client::{Answer, Client};
+use super::client::Client;
 use super::codes::Refusal;
 use super::number::{escape, of_combined};
-use crate::gateway::parse_json;
+use crate::gateway::{check_number, parse_json};
 use crate::{GatewayFault, NotifiedTrade};
 
 /// A combined payment as queries and notifications describe it.
@@ -22,11 +22,11 @@ pub(super) struct Combined {
 
 impl Combined {
     /// Returns all trades of the payment, for a notification.
-    pub(super) fn into_trades(self, client: &Client, said: &[u8]) -> Result<Vec<NotifiedTrade>, GatewayFault> {
+    pub(super) fn into_trades(self, client: &Client, signed_body: &[u8]) -> Result<Vec<NotifiedTrade>, GatewayFault> {
         let Self { combine_appid, combine_out_trade_no, sub_orders } = self;
         let trade = |part: Transaction| {
             let own = part.out_trade_no.clone();
-            let trade = client.trade(part.of_application(&combine_appid), said)?;
+            let trade = client.trade(part.of_application(&combine_appid), signed_body)?;
             Ok(NotifiedTrade { trade_no: of_combined(&combine_out_trade_no, &own), other_no: Some(own), trade })
         };
         sub_orders.into_iter().map(trade).collect()
@@ -35,7 +35,7 @@ impl Combined {
 
 /// Queries one trade of a combined payment.
 pub(super) async fn query_part(client: &Client, combined: &str, own: &str) -> Result<Trade, GatewayFault> {
-    let (Combined { combine_appid, sub_orders, .. }, said) = match query(client, combined).await? {
+    let (Combined { combine_appid, sub_orders, .. }, signed_body) = match query(client, combined).await? {
         Ok(payment) => payment,
         Err(state) => return Ok(Trade::in_state(state)),
     };
@@ -44,7 +44,7 @@ pub(super) async fn query_part(client: &Client, combined: &str, own: &str) -> Re
         code: "no such part".to_owned(),
         detail: format!("the combined payment {combined} has no trade {own}"),
     };
-    client.trade(part.ok_or_else(missing)?.of_application(&combine_appid), &said)
+    client.trade(part.ok_or_else(missing)?.of_application(&combine_appid), &signed_body)
 }
 
 /// Closes a combined payment with all its trades, because the gateway cannot close a single one.
@@ -58,25 +58,21 @@ pub(super) async fn close(client: &Client, combined: &str) -> Result<CloseOutcom
     let part = |part: &Transaction| json!({ "mchid": part.mchid, "out_trade_no": part.out_trade_no });
     let parts: Vec<_> = sub_orders.iter().map(part).collect();
     let path = format!("/v3/combine-transactions/out-trade-no/{}/close", escape(combined));
-    match client.post(&path, &json!({ "combine_appid": combine_appid, "sub_orders": parts })).await? {
-        Answer::Success(_) => Ok(CloseOutcome::Accepted),
-        Answer::Refused(refusal) => refusal.of_close(),
-    }
+    let answer = client.post(&path, &json!({ "combine_appid": combine_appid, "sub_orders": parts })).await?;
+    answer.map_or_else(Refusal::of_close, |_| Ok(CloseOutcome::Accepted))
 }
 
 /// Queries a combined payment. Returns it with the signed text, or only a state if the gateway reports nothing else.
 async fn query(client: &Client, combined: &str) -> Result<Result<(Combined, Vec<u8>), TradeState>, GatewayFault> {
     match client.get(&format!("/v3/combine-transactions/out-trade-no/{}", escape(combined))).await? {
-        Answer::Success(body) => {
+        Ok(body) => {
             let payment: Combined = parse_json(&body)?;
-            if payment.combine_out_trade_no != combined {
-                return Err(GatewayFault::Protocol("it describes another combined payment".to_owned()));
-            }
+            check_number(&payment.combine_out_trade_no, combined, "combined payment")?;
             Ok(Ok((payment, body)))
         }
-        Answer::Refused(Refusal::NotFound) => Ok(Err(TradeState::NotFound)),
-        Answer::Refused(Refusal::UserPaying) => Ok(Err(TradeState::UserPaying)),
-        Answer::Refused(Refusal::Closed) => Ok(Err(TradeState::Closed)),
-        Answer::Refused(refusal) => Err(refusal.into_fault()),
+        Err(Refusal::NotFound) => Ok(Err(TradeState::NotFound)),
+        Err(Refusal::UserPaying) => Ok(Err(TradeState::UserPaying)),
+        Err(Refusal::Closed) => Ok(Err(TradeState::Closed)),
+        Err(refusal) => Err(refusal.into_fault()),
     }
 }

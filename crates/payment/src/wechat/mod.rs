@@ -18,11 +18,11 @@ use serde_json::{Value, json};
 use signed::Environment;
 
 use self::bodies::{NotificationBody, RefundBody, RefundNotice, Transaction};
-use self::client::{Answer, Client, Replays};
+use self::client::{Client, Replays};
 use self::codes::Refusal;
 use self::combined::Combined;
 use self::number::{TradeNumber, escape};
-use crate::gateway::parse_json as parse;
+use crate::gateway::{check_number, parse_json as parse};
 use crate::{BadKey, GatewayFault, Language, Notification, PaymentGateway, Refund, RefundRequest, RefundState};
 
 pub use self::client::WeChatSettings;
@@ -99,16 +99,14 @@ impl PaymentGateway for WeChatPay {
         let path =
             format!("/v3/pay/transactions/out-trade-no/{}?mchid={}", escape(trade_no), escape(&self.client.mchid));
         match self.client.get(&path).await? {
-            Answer::Success(body) => {
+            Ok(body) => {
                 let transaction: Transaction = parse(&body)?;
-                if transaction.out_trade_no != trade_no {
-                    return Err(GatewayFault::Protocol("it describes another trade".to_owned()));
-                }
+                check_number(&transaction.out_trade_no, trade_no, "trade")?;
                 self.client.trade(transaction, &body)
             }
-            Answer::Refused(Refusal::NotFound) => Ok(Trade::in_state(TradeState::NotFound)),
-            Answer::Refused(Refusal::UserPaying) => Ok(Trade::in_state(TradeState::UserPaying)),
-            Answer::Refused(refusal) => Err(refusal.into_fault()),
+            Err(Refusal::NotFound) => Ok(Trade::in_state(TradeState::NotFound)),
+            Err(Refusal::UserPaying) => Ok(Trade::in_state(TradeState::UserPaying)),
+            Err(refusal) => Err(refusal.into_fault()),
         }
     }
 
@@ -117,10 +115,8 @@ impl PaymentGateway for WeChatPay {
             return combined::close(&self.client, combined).await;
         }
         let path = format!("/v3/pay/transactions/out-trade-no/{}/close", escape(trade_no));
-        match self.client.post(&path, &json!({ "mchid": self.client.mchid })).await? {
-            Answer::Success(_) => Ok(CloseOutcome::Accepted),
-            Answer::Refused(refusal) => refusal.of_close(),
-        }
+        let answer = self.client.post(&path, &json!({ "mchid": self.client.mchid })).await?;
+        answer.map_or_else(Refusal::of_close, |_| Ok(CloseOutcome::Accepted))
     }
 
     async fn refund(&self, request: &RefundRequest) -> Result<Refund, GatewayFault> {
@@ -131,18 +127,16 @@ impl PaymentGateway for WeChatPay {
             "reason": request.reason,
             "amount": { "refund": minor, "total": minor, "currency": currency },
         });
-        match self.client.post("/v3/refund/domestic/refunds", &body).await? {
-            Answer::Success(body) => RefundBody::read(&body, request),
-            Answer::Refused(refusal) => Err(refusal.into_fault()),
-        }
+        let answer = self.client.post("/v3/refund/domestic/refunds", &body).await?;
+        RefundBody::read(&answer.map_err(Refusal::into_fault)?, request)
     }
 
     async fn query_refund(&self, request: &RefundRequest) -> Result<Refund, GatewayFault> {
         let refund_no = &request.refund_no;
         match self.client.get(&format!("/v3/refund/domestic/refunds/{}", escape(refund_no))).await? {
-            Answer::Success(body) => RefundBody::read(&body, request),
-            Answer::Refused(Refusal::NoSuchResource) => Ok(Refund { state: RefundState::NotFound, succeeded_at: None }),
-            Answer::Refused(refusal) => Err(refusal.into_fault()),
+            Ok(body) => RefundBody::read(&body, request),
+            Err(Refusal::NoSuchResource) => Ok(Refund { state: RefundState::NotFound, succeeded_at: None }),
+            Err(refusal) => Err(refusal.into_fault()),
         }
     }
 

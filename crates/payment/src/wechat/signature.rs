@@ -4,14 +4,12 @@
 use data_encoding::BASE64;
 use http::HeaderMap;
 
+use crate::gateway::invalid;
 use crate::{GatewayFault, rsa};
 
 /// Returns the signed text of a request. It ends with a line for the body, even if that is empty.
 pub(super) fn request_message(method: &str, path_and_query: &str, timestamp: i64, nonce: &str, body: &[u8]) -> Vec<u8> {
-    let mut message = format!("{method}\n{path_and_query}\n{timestamp}\n{nonce}\n").into_bytes();
-    message.extend_from_slice(body);
-    message.push(b'\n');
-    message
+    [format!("{method}\n{path_and_query}\n{timestamp}\n{nonce}\n").as_bytes(), body, b"\n"].concat()
 }
 
 /// Signature of a response or notification, from its headers.
@@ -33,29 +31,23 @@ impl<'a> Signed<'a> {
     pub(super) fn read(headers: &'a HeaderMap) -> Result<Self, GatewayFault> {
         let header = |name: &str| {
             let value = headers.get(name).and_then(|value| value.to_str().ok()).filter(|value| !value.is_empty());
-            value.ok_or_else(|| protocol(&format!("the signature is missing: there is no header {name}")))
+            value.ok_or_else(|| invalid(&format!("the signature is missing: there is no header {name}")))
         };
         let signature = header(SIGNATURE)?;
         if signature.starts_with(PROBE) {
-            return Err(protocol("the signature is a deliberately wrong one, which the gateway sends as a test"));
+            return Err(invalid("the signature is a deliberately wrong one, which the gateway sends as a test"));
         }
         Ok(Self {
             timestamp: header("wechatpay-timestamp")?,
             nonce: header("wechatpay-nonce")?,
             serial: header("wechatpay-serial")?,
-            signature: BASE64.decode(signature.as_bytes()).map_err(|_| protocol("the signature is not base64"))?,
+            signature: BASE64.decode(signature.as_bytes()).map_err(|_| invalid("the signature is not base64"))?,
         })
     }
 
     /// Verifies the signature over `body` with a public key in the form `RSAPublicKey` of PKCS#1, in DER.
     pub(super) fn verify(&self, public_key_der: &[u8], body: &[u8]) -> Result<(), GatewayFault> {
-        let mut message = format!("{}\n{}\n", self.timestamp, self.nonce).into_bytes();
-        message.extend_from_slice(body);
-        message.push(b'\n');
+        let message = [format!("{}\n{}\n", self.timestamp, self.nonce).as_bytes(), body, b"\n"].concat();
         rsa::verify(public_key_der, &message, &self.signature)
     }
-}
-
-fn protocol(detail: &str) -> GatewayFault {
-    GatewayFault::Protocol(detail.to_owned())
 }
