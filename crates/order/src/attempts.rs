@@ -62,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_attempts_are_counted_and_the_last_are_told() {
+    fn all_attempts_are_counted_and_the_last_are_kept() {
         let now = "2026-11-22T08:30:00.75Z".parse::<Deadline>().unwrap().instant();
         let mut attempts = Attempts::default();
         for number in 1..=20 {

@@ -8,7 +8,7 @@ use crate::Deadline;
 /// much less, and a statement that waits for a lock must not make them differ.
 const DIFFERENCE_MAX: Duration = Duration::minutes(5);
 
-/// The clocks of the database and of this process are too far apart. One of them is wrong, and nobody knows which.
+/// The clocks of the database and of this process are too far apart. One of them is wrong, and it is unknown which.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
     "the database's clock shows {}, and the clock of this process {}: synchronize both machines by NTP; until the clocks agree, no order closes and no timer fires here",

@@ -70,7 +70,7 @@ pub enum Verdict {
     Held(String),
     /// The response allows no conclusion, for the reason in the text; query the trade again.
     Unclear(String),
-    /// A person must decide.
+    /// An operator must decide.
     Person {
         /// Reason for parking the order.
         reason: ParkReason,
@@ -82,10 +82,17 @@ pub enum Verdict {
 }
 
 impl Verdict {
-    /// Returns a verdict that needs a person but involves no money.
+    /// Returns a verdict that needs an operator but involves no money.
+    #[must_use]
+    pub fn needs_operator(reason: ParkReason, detail: String) -> Self {
+        Self::Person { reason, detail, money: None }
+    }
+
+    /// Second name of [`Self::needs_operator`], which shops may have written.
+    #[doc(hidden)]
     #[must_use]
     pub fn person(reason: ParkReason, detail: String) -> Self {
-        Self::Person { reason, detail, money: None }
+        Self::needs_operator(reason, detail)
     }
 }
 
@@ -98,7 +105,7 @@ pub struct CloseRules {
     pub user_paying_wait: Duration,
     /// Minimum time between two responses "no such trade" before they count as proof.
     pub not_found_gap: Duration,
-    /// Time for which a gateway must deny a trade that it had confirmed before a person must decide. Some of its
+    /// Time for which a gateway must deny a trade that it had confirmed before an operator must decide. Some of its
     /// servers may not have the trade yet.
     pub denied_for: Duration,
     /// Time after its creation during which a trade that is missing at the gateway may still appear there.
@@ -218,7 +225,7 @@ fn mismatch(trade: &Trade, detail: String) -> Step {
     misplaced(trade, ParkReason::PaymentMismatch, detail)
 }
 
-/// Returns a verdict for a person, with the money that was received.
+/// Returns a verdict for an operator, with the money that was received.
 fn misplaced(trade: &Trade, reason: ParkReason, detail: String) -> Step {
     Step::Conclude(Verdict::Person { reason, detail, money: Some(Box::new(trade.money())) })
 }
@@ -232,7 +239,7 @@ fn not_found(payment: &PaymentFacts, rules: &CloseRules, now: OffsetDateTime) ->
         Prepay::None => Verdict::Absent { payable_until },
         Prepay::Attempted if missed_for(rules.not_found_gap) => Verdict::Absent { payable_until },
         Prepay::Attempted => Verdict::NotFoundYet(payment.not_found_at.unwrap_or(now) + rules.not_found_gap),
-        Prepay::Created if missed_for(rules.denied_for) => Verdict::person(
+        Prepay::Created if missed_for(rules.denied_for) => Verdict::needs_operator(
             ParkReason::TradeMissing,
             "the gateway had confirmed the trade and now reports no such trade".to_owned(),
         ),

@@ -44,12 +44,12 @@ mod tests {
     }
 
     #[test]
-    fn what_is_due_within_the_window_shares_a_group() {
+    fn items_due_within_the_window_share_a_group() {
         assert_eq!(groups([1_000, 5_000, 1_050, 1_051, 1_020]), [vec![1_000, 1_020, 1_050], vec![1_051], vec![5_000]]);
     }
 
     #[test]
-    fn whatever_is_past_due_is_due_now() {
+    fn items_past_their_deadline_are_due_now() {
         assert_eq!(groups([-60_000, -5, 50, 51]), [vec![-60_000, -5, 50], vec![51]]);
     }
 

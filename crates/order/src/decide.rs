@@ -53,7 +53,7 @@ pub enum Decision<'a> {
     Hold(&'a str),
     /// Query a gateway again later, because its last response was not conclusive.
     Retry(Retry),
-    /// Park the order for a person.
+    /// Park the order for an operator.
     Park {
         /// Reason for parking the order.
         reason: ParkReason,
@@ -75,27 +75,27 @@ pub struct Retry {
     pub why: RetryReason,
 }
 
-/// Returns the action that an order needs now. `order` is `None` if the database has no such order, `heard` holds the
+/// Returns the action that an order needs now. `order` is `None` if the database has no such order, `reports` holds the
 /// results of querying its gateways, and `now` is the database's current time.
 ///
 /// The message that named the order has no influence, so early, stale, duplicate and forged messages do no harm.
 #[must_use]
-pub fn decide<'a>(order: Option<&'a OrderFacts>, heard: &[GatewayReport<'a>], now: OffsetDateTime) -> Decision<'a> {
+pub fn decide<'a>(order: Option<&'a OrderFacts>, reports: &[GatewayReport<'a>], now: OffsetDateTime) -> Decision<'a> {
     let Some(order) = order else { return Decision::Unknown };
     // Money that was received is never ignored, even if the order has ended meanwhile.
-    if let Some((payment, receipt)) = heard.iter().find_map(paid) {
+    if let Some((payment, receipt)) = reports.iter().find_map(paid) {
         return Decision::Pay(payment, receipt);
     }
     let pending = order.status == OrderStatus::Pending;
     if pending && !order.deadline.is_past(now) {
         return Decision::Wait(order.deadline);
     }
-    let was_queried = |payment: &PaymentFacts| heard.iter().any(|heard| heard.payment.is_of_trade(payment));
+    let was_queried = |payment: &PaymentFacts| reports.iter().any(|report| report.payment.is_of_trade(payment));
     let unqueried: Vec<&PaymentFacts> = order.payable().filter(|payment| !was_queried(payment)).collect();
     if !unqueried.is_empty() {
         return Decision::Ask(unqueried);
     }
-    unsettled(heard, pending).unwrap_or(match order.status {
+    unsettled(reports, pending).unwrap_or(match order.status {
         // An order that costs nothing cannot be paid, so "not paid" is no reason to close it.
         OrderStatus::Pending if order.payments.iter().any(|payment| payment.amount.minor <= 0) => {
             let detail = "the order is to be paid at a gateway, but its amount is 0 or less".to_owned();
@@ -106,23 +106,23 @@ pub fn decide<'a>(order: Option<&'a OrderFacts>, heard: &[GatewayReport<'a>], no
     })
 }
 
-fn paid<'a>(heard: &GatewayReport<'a>) -> Option<(&'a PaymentFacts, &'a Receipt)> {
-    match heard.verdict {
-        Verdict::Paid(receipt) => Some((heard.payment, receipt)),
+fn paid<'a>(report: &GatewayReport<'a>) -> Option<(&'a PaymentFacts, &'a Receipt)> {
+    match report.verdict {
+        Verdict::Paid(receipt) => Some((report.payment, receipt)),
         _ => None,
     }
 }
 
 /// Returns the action that keeps an unpaid order open, or `None` if all of its payments are closed for good.
-fn unsettled<'a>(heard: &[GatewayReport<'a>], pending: bool) -> Option<Decision<'a>> {
+fn unsettled<'a>(reports: &[GatewayReport<'a>], pending: bool) -> Option<Decision<'a>> {
     let mut retry: Option<Retry> = None;
     let mut hold = None;
-    for GatewayReport { verdict, .. } in heard {
+    for GatewayReport { verdict, .. } in reports {
         let next = match verdict {
             Verdict::Person { reason, detail, .. } if pending => {
                 return Some(Decision::Park { reason: *reason, detail: detail.clone() });
             }
-            // An order that has ended does not wait for a person: money that was received is on record in `refunds`.
+            // An order that has ended does not wait for an operator: money that was received is on record in `refunds`.
             Verdict::Person { .. } | Verdict::Unpaid | Verdict::Absent { .. } | Verdict::Paid(_) => continue,
             Verdict::Held(why) => {
                 hold = hold.or(Some(Decision::Hold(why)));
@@ -192,15 +192,15 @@ mod tests {
             Verdict::Later { at, why: RetryReason::UserPaying },
             Verdict::Held("wrong key".to_owned()),
             Verdict::Unclear("timeout".to_owned()),
-            Verdict::person(ParkReason::PaymentMismatch, String::new()),
+            Verdict::needs_operator(ParkReason::PaymentMismatch, String::new()),
         ]
     }
 
     /// Returns the decision just after the deadline, with one verdict per payment of the order.
     fn decided<'a>(order: &'a OrderFacts, verdicts: &'a [Verdict]) -> Decision<'a> {
-        let heard: Vec<GatewayReport<'a>> =
+        let reports: Vec<GatewayReport<'a>> =
             order.payments.iter().zip(verdicts).map(|(payment, verdict)| GatewayReport { payment, verdict }).collect();
-        decide(Some(order), &heard, deadline().instant())
+        decide(Some(order), &reports, deadline().instant())
     }
 
     #[test]
@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn an_order_with_a_payment_closes_only_on_the_word_of_its_gateway() {
+    fn an_order_with_a_payment_closes_only_if_its_gateway_confirms_it() {
         for state in [PaymentState::Open, PaymentState::Paid] {
             let pending = with_payment(OrderStatus::Pending, state);
             assert_eq!(decided(&pending, &[]), Decision::Ask(vec![&pending.payments[0]]));
@@ -232,18 +232,22 @@ mod tests {
             }
         }
         let gone = with_payment(OrderStatus::Pending, PaymentState::Closed);
-        assert_eq!(decided(&gone, &[]), Decision::Close(deadline()), "its gateway has said so before");
+        assert_eq!(decided(&gone, &[]), Decision::Close(deadline()), "its gateway has reported that before");
     }
 
     #[test]
     fn an_order_closes_only_when_each_of_its_payments_is_gone() {
         let (first, second) = (payment("1", PaymentState::Open), payment("2", PaymentState::Open));
-        let elsewhere = PaymentFacts { gateway: "http".to_owned(), ..payment("1", PaymentState::Open) };
-        let payments = vec![first, second, elsewhere];
+        let at_other_gateway = PaymentFacts { gateway: "http".to_owned(), ..payment("1", PaymentState::Open) };
+        let payments = vec![first, second, at_other_gateway];
         let several = OrderFacts { payments, ..order(OrderStatus::Pending) };
         assert_eq!(decided(&several, &[]), Decision::Ask(several.payments.iter().collect()));
         let some = [Verdict::Unpaid, absent()];
-        assert_eq!(decided(&several, &some), Decision::Ask(vec![&several.payments[2]]), "the same number elsewhere");
+        assert_eq!(
+            decided(&several, &some),
+            Decision::Ask(vec![&several.payments[2]]),
+            "the same number at another gateway"
+        );
         assert_eq!(decided(&several, &[Verdict::Unpaid, absent(), Verdict::Unpaid]), Decision::Close(deadline()));
         for verdict in inconclusive() {
             for place in 0..3 {
@@ -288,8 +292,8 @@ mod tests {
     fn an_extension_that_came_while_the_gateway_was_asked_holds() {
         let before = deadline().instant() - Duration::from_secs(1);
         let pending = with_payment(OrderStatus::Pending, PaymentState::Open);
-        let heard = [GatewayReport { payment: &pending.payments[0], verdict: &Verdict::Unpaid }];
-        assert_eq!(decide(Some(&pending), &heard, before), Decision::Wait(deadline()));
+        let reports = [GatewayReport { payment: &pending.payments[0], verdict: &Verdict::Unpaid }];
+        assert_eq!(decide(Some(&pending), &reports, before), Decision::Wait(deadline()));
     }
 
     #[test]
@@ -302,13 +306,13 @@ mod tests {
     }
 
     #[test]
-    fn what_an_order_that_has_ended_leaves_open_is_closed_at_the_gateway_too_whatever_its_deadline() {
+    fn open_trades_of_an_ended_order_are_closed_whatever_its_deadline() {
         for status in [OrderStatus::Closed, OrderStatus::Cancelled, OrderStatus::Paid] {
             let open = with_payment(status, PaymentState::Open);
             assert_eq!(decided(&open, &[]), Decision::Ask(vec![&open.payments[0]]));
             let early = deadline().instant() - Duration::from_hours(1);
             assert_eq!(decide(Some(&open), &[], early), Decision::Ask(vec![&open.payments[0]]));
-            for gone in [Verdict::Unpaid, absent(), Verdict::person(ParkReason::TradeMissing, String::new())] {
+            for gone in [Verdict::Unpaid, absent(), Verdict::needs_operator(ParkReason::TradeMissing, String::new())] {
                 assert_eq!(decided(&open, &[gone]), Decision::Nothing(status));
             }
             for state in [PaymentState::Paid, PaymentState::Closed] {
@@ -334,7 +338,7 @@ mod tests {
     }
 
     #[test]
-    fn an_order_that_nobody_knows_is_not_closed() {
+    fn an_unknown_order_is_not_closed() {
         assert_eq!(decide(None, &[], deadline().instant()), Decision::Unknown);
     }
 }

@@ -110,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_uuid_is_looked_for_in_two_spellings() {
+    fn a_uuid_has_two_other_spellings() {
         let spelled = "9f1c2b6e-9a53-4f0e-8d57-3f0a8f6f2c11";
         let id = |text: &str| OrderId::new(text).unwrap();
         for text in [

@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_due_within_the_margin_waits_in_no_lane() {
+    fn a_message_due_within_the_margin_waits_in_no_lane() {
         let lanes = Lanes::standard(&[]);
         assert_eq!(hop(&lanes, "10s"), ("now".into(), None));
         assert_eq!(lanes.choose(Duration::ZERO), Hop::Now);

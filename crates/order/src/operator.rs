@@ -1,8 +1,8 @@
-/// Person on whose behalf an order is changed by hand.
+/// Operator on whose behalf an order is changed by hand.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Operator {
-    /// Role of the person, such as `merchant`, `customer` or `support`.
+    /// Role of the operator, such as `merchant`, `customer` or `support`.
     pub kind: String,
-    /// Name of the person.
+    /// Name of the operator.
     pub name: String,
 }

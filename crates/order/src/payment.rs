@@ -137,7 +137,6 @@ impl Trade {
     /// Returns a trade of which only the state is known.
     #[must_use]
     pub fn in_state(state: TradeState) -> Self {
-        let said = Vec::new();
         Self {
             state,
             transaction_id: None,
@@ -146,7 +145,7 @@ impl Trade {
             combined: false,
             refunded_minor: 0,
             discrepancy: None,
-            said,
+            said: Vec::new(),
         }
     }
 

@@ -108,7 +108,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_is_armed_and_due_fires() {
+    fn only_timers_that_are_armed_and_due_fire() {
         let due: Deadline = "2026-11-22T08:30:00Z".parse().unwrap();
         let (at, tick) = (due.instant(), Duration::from_micros(1));
         let facts = |state| TimerFacts { state, due, revision: 1 };

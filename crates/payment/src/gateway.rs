@@ -138,7 +138,7 @@ pub enum RefundState {
     Succeeded,
     /// The gateway has given up the refund.
     Closed,
-    /// The refund cannot be completed, for example because the customer's account no longer exists. A person must
+    /// The refund cannot be completed, for example because the customer's account no longer exists. An operator must
     /// complete it at the gateway.
     Abnormal,
     /// The gateway has no such refund.

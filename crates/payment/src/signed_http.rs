@@ -42,10 +42,7 @@ pub struct SignedHttp {
 }
 
 impl SignedHttp {
-    /// Creates a client. It sends nothing yet.
-    ///
-    /// # Errors
-    /// A message if a secret is too short.
+    /// Creates a client. It sends nothing yet. Fails if a secret is too short.
     pub fn new(settings: &SignedHttpSettings, environment: Environment) -> Result<Self, String> {
         let secrets = Secrets::new(&settings.key_id, &settings.secret, settings.old_secret.as_ref());
         Ok(Self {

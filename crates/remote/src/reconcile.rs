@@ -21,7 +21,7 @@ pub(crate) struct Reconciler<'a> {
 
 impl Reconciler<'_> {
     /// Updates Overdue's table for all orders that have another status there than at the shop. Returns replies for the
-    /// orders that must be loaded again, or need a person.
+    /// orders that must be loaded again, or need an operator.
     pub(crate) async fn agree(
         &self,
         reported: &HashMap<OrderId, ReportedOrder>,
@@ -60,8 +60,8 @@ impl Reconciler<'_> {
             let Some(local) = kept.get(id).map(|kept| kept.facts.status) else { continue };
             match again.remove(id) {
                 Some(Ok(LoadResult::Order(facts))) if agrees(local, facts.status) => {}
-                // Some shops accept the payment of an order that Overdue has closed. It stays closed here, so that a person
-                // decides about its payment.
+                // Some shops accept the payment of an order that Overdue has closed. It stays closed here, so that an
+                // operator decides about its payment.
                 Some(Ok(LoadResult::Order(facts)))
                     if self.begun.is_some() && (local, facts.status) == (OrderStatus::Closed, OrderStatus::Paid) => {}
                 Some(Ok(LoadResult::Order(facts))) if facts.status == OrderStatus::Pending => {
@@ -145,7 +145,8 @@ impl Reconciler<'_> {
                 }
             }
         } else {
-            // Repeating the close with the same key shows whose it was. Without a result, the order is handled again later.
+            // Repeating the close with the same key shows whose it was. Without a result, the order is handled again
+            // later.
             let settled = self.shop.close(&closings, &by).await?;
             for closing in closings {
                 match settled.verdicts.get(&closing.id) {
@@ -173,7 +174,8 @@ impl Reconciler<'_> {
     }
 }
 
-/// Notes that these closes are recorded. Their trades are read once more later if the shop can begin payments meanwhile.
+/// Notes that these closes are recorded. Their trades are read once more later if the shop can begin payments
+/// meanwhile.
 pub(crate) async fn settle_begun(
     shop: &dyn Shop,
     begun: &BegunCloses,

@@ -23,8 +23,8 @@ type PaymentReplies = HashMap<OrderId, ItemReply<PaymentOutcome>>;
 /// Maximum number of orders that are closed before their closes are recorded, if the shop does not remember them.
 const CLOSES_MAX: usize = 2048;
 
-/// Order store for orders that a shop has. The shop reports the state of an order, and closes it together with its stock.
-/// Overdue keeps everything about payments itself, in a row per order in the [`RemoteOrderTable`].
+/// Order store for orders that a shop has. The shop reports the state of an order, and closes it together with its
+/// stock. Overdue keeps everything about payments itself, in a row per order in the [`RemoteOrderTable`].
 pub struct RemoteStore {
     shop: Arc<dyn Shop>,
     table: RemoteOrderTable,
@@ -42,7 +42,8 @@ impl RemoteStore {
         Self { shop, table, begun, unclear: UnclearOrders::default(), missed: MissedOrders::default() }
     }
 
-    /// Records the state of orders in Overdue's table, and returns the rows with all times converted to the shop's clock.
+    /// Records the state of orders in Overdue's table, and returns the rows with all times converted to the shop's
+    /// clock.
     async fn record(
         &self,
         reported: &HashMap<OrderId, ReportedOrder>,
@@ -139,8 +140,8 @@ impl RemoteStore {
         Ok(left)
     }
 
-    /// Returns a reply for pending orders whose payment was made but is to be refunded by a person. Until that is done,
-    /// they can neither be paid with it nor be closed.
+    /// Returns a reply for pending orders whose payment was made but is to be refunded by an operator. Until that is
+    /// done, they can neither be paid with it nor be closed.
     async fn waiting_for_refund(&self, payments: &[Payment]) -> Result<PaymentReplies, StoreError> {
         let ids: Vec<OrderId> = payments.iter().map(|payment| payment.id.clone()).collect();
         let mut kept = self.table.store().load(&ids, None).await?.items;
@@ -207,8 +208,8 @@ impl RemoteStore {
         Ok(Reply { time: ServerTime::from(now), items: replies })
     }
 
-    /// Closes orders at the shop. If the shop does not remember that, the attempt is recorded before, and stays on record
-    /// for orders that are or may be closed.
+    /// Closes orders at the shop. If the shop does not remember that, the attempt is recorded before, and stays on
+    /// record for orders that are or may be closed.
     async fn close_at_shop(&self, closings: &[CloseRequest], by: &Actor) -> Result<Settled, StoreError> {
         let attempt = match &self.begun {
             Some(begun) => Some((begun, begun.begin(closings).await?)),

@@ -15,16 +15,11 @@ use time::OffsetDateTime;
 /// Shop that has the orders: a signed HTTP service, or a database of the shop.
 #[async_trait]
 pub trait Shop: Send + Sync + 'static {
-    /// Loads orders. Also returns the shop's time.
-    ///
-    /// # Errors
-    /// [`StoreError`] if no order was loaded, or if fewer should be loaded at a time.
+    /// Loads orders. Also returns the shop's time. An error may also mean that fewer orders should be loaded at a time.
     async fn load(&self, ids: &[OrderId]) -> Result<(OffsetDateTime, Verdicts<LoadResult>), StoreError>;
 
-    /// Closes orders that have not changed since they were loaded.
-    ///
-    /// # Errors
-    /// [`StoreError`] if no order was closed, or if the result is unknown.
+    /// Closes orders that have not changed since they were loaded. After an error, no order was closed, or the result
+    /// is unknown.
     async fn close(&self, closings: &[CloseRequest], by: &Actor) -> Result<Settled, StoreError>;
 
     /// Reports payments to the shop, and returns how each has found its order. The orders in `revivable` also become
@@ -56,21 +51,12 @@ pub trait Shop: Send + Sync + 'static {
     fn note(self: Arc<Self>, _notes: &[TradeNote]) {}
 
     /// Checks that the shop can be used. Returns its time.
-    ///
-    /// # Errors
-    /// [`StoreError`] describes the problem.
     async fn ready(&self) -> Result<OffsetDateTime, StoreError>;
 
     /// Returns a page of orders that are pending past their deadline, or `None` if the shop cannot list them.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the orders cannot be queried.
     async fn overdue(&self, page: &PageRequest) -> Result<Option<OverduePage>, StoreError>;
 
     /// Returns all pending orders, or `None` if the shop cannot list them.
-    ///
-    /// # Errors
-    /// [`StoreError`] if the orders cannot be queried.
     async fn pending(&self) -> Result<Option<Vec<PendingOrder>>, StoreError>;
 }
 
@@ -84,8 +70,8 @@ pub struct Settled {
     pub now: OffsetDateTime,
     /// Result per order.
     pub verdicts: Verdicts<Outcome>,
-    /// Failure of a part of the orders, for which fewer should be settled at a time. The caller records the other results
-    /// before it returns this error.
+    /// Failure of a part of the orders, for which fewer should be settled at a time. The caller records the other
+    /// results before it returns this error.
     pub partial_failure: Option<StoreError>,
 }
 
@@ -109,7 +95,7 @@ pub enum LoadResult {
     Later(String),
     /// Something keeps the order from being closed, as the text describes. A later attempt may succeed.
     Locked(String),
-    /// The shop's record of the order is invalid, and a person must correct it. The text describes the mistake.
+    /// The shop's record of the order is invalid, and an operator must correct it. The text describes the mistake.
     Unusable(String),
 }
 

@@ -1,6 +1,7 @@
 //! The watch: all roles run, but Overdue only records what it would do with orders, and compares that with what the
-//! shop does. Begin with [`WatchingStore`], which takes the place of the order store and reaches the orders only through
-//! an [`OrderReader`]. [`Follower`] finds orders and notes how the shop ends them, and `report` makes the [`Report`].
+//! shop does. Begin with [`WatchingStore`], which takes the place of the order store and reaches the orders only
+//! through an [`OrderReader`]. [`Follower`] finds orders and notes how the shop ends them, and `report` makes the
+//! [`Report`].
 
 mod follower;
 mod reader;

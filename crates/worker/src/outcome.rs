@@ -29,7 +29,7 @@ pub(crate) enum Outcome {
     Closed,
     /// The gateway reported a payment, which was recorded.
     Paid,
-    /// The gateway reported a payment for an order that had already ended. The payment is refunded, or a person
+    /// The gateway reported a payment for an order that had already ended. The payment is refunded, or an operator
     /// decides.
     LatePayment,
     /// The timer has fired.
@@ -47,7 +47,7 @@ pub(crate) enum Outcome {
     /// The order or timer is missing from the database, or another transaction has locked it. It is loaded again later.
     #[strum_discriminants(strum(serialize = "looked_at_again"))]
     ReloadLater { attempts: Attempts, when: RetryTime },
-    /// The order or timer cannot be handled and needs a person.
+    /// The order or timer cannot be handled and needs an operator.
     Parked { reason: ParkReason, detail: String },
 }
 

@@ -86,7 +86,7 @@ fn an_attempt_ends_after_three_calls() {
 }
 
 #[test]
-fn what_was_paid_must_be_what_was_to_be_paid() {
+fn the_paid_amount_must_be_the_expected_one() {
     let trade = |minor, currency: &str| Trade {
         transaction_id: Some("4200".to_owned()),
         amount: Some(Money { minor, currency: currency.to_owned() }),
@@ -105,17 +105,17 @@ fn what_was_paid_must_be_what_was_to_be_paid() {
         let odd = Trade { transaction_id: Some(odd), ..trade(1999, "CNY") };
         assert!(matches!(verdict(&odd), Verdict::Person { reason: ParkReason::PaymentMismatch, .. }));
     }
-    // Money that was received is reported to a person, however few details the gateway gives.
+    // Money that was received is reported to an operator, however few details the gateway gives.
     let nameless = Trade { transaction_id: None, said: b"signed".to_vec(), ..trade(1999, "CNY") };
     let priceless = Trade { amount: None, ..nameless.clone() };
-    for told in [nameless, priceless, Trade { said: b"signed".to_vec(), ..Trade::in_state(TradeState::Refunded) }] {
-        let Verdict::Person { money: Some(money), .. } = verdict(&told) else { panic!("{told:?}") };
-        assert_eq!((money.said.as_slice(), &money.amount), (b"signed".as_slice(), &told.amount));
+    for reported in [nameless, priceless, Trade { said: b"signed".to_vec(), ..Trade::in_state(TradeState::Refunded) }] {
+        let Verdict::Person { money: Some(money), .. } = verdict(&reported) else { panic!("{reported:?}") };
+        assert_eq!((money.said.as_slice(), &money.amount), (b"signed".as_slice(), &reported.amount));
     }
 }
 
 #[test]
-fn a_missing_trade_is_believed_by_what_the_shop_knows() {
+fn a_missing_trade_counts_as_proof_depending_on_the_shops_record() {
     let missing = Trade::in_state(TradeState::NotFound);
     let verdict = |payment: &PaymentFacts| concluded(query(payment, &missing, false));
     let rules = CloseRules::default();

@@ -72,7 +72,7 @@ fn test(
         GatewayAnswer::Unpaid => Some(Verdict::Unpaid),
         GatewayAnswer::Paid => Some(Verdict::Paid(receipt)),
         GatewayAnswer::Later => Some(Verdict::NotFoundYet(at(due + 30)?)),
-        GatewayAnswer::Person => Some(Verdict::person(ParkReason::RefundedAtGateway, "refunded".to_owned())),
+        GatewayAnswer::Person => Some(Verdict::needs_operator(ParkReason::RefundedAtGateway, "refunded".to_owned())),
     };
     let payments = if answer == GatewayAnswer::NoPayment { Vec::new() } else { vec![payment.clone()] };
     let facts = OrderFacts { status, deadline, payments };

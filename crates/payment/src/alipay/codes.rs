@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn codes_mean_what_the_documents_say() {
+    fn codes_have_their_documented_meaning() {
         for (code, sub_code, meaning) in [
             ("40004", "ACQ.TRADE_NOT_EXIST", "NotFound"),
             ("40004", "ACQ.TRADE_HAS_CLOSE", "Closed"),

@@ -73,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn the_text_to_sign_is_sorted_and_leaves_out_what_is_empty() {
+    fn the_text_to_sign_is_sorted_and_omits_empty_values() {
         let parameters =
             BTreeMap::from([("method", "m"), ("app_id", "a"), ("notify_url", ""), ("biz_content", "{\"a\":1}")]);
         assert_eq!(text_to_sign(&parameters), "app_id=a&biz_content={\"a\":1}&method=m");

@@ -73,9 +73,6 @@ impl Alipay {
     pub const BASE_URL: &str = "https://openapi.alipay.com/gateway.do";
 
     /// Creates a client. It sends nothing yet.
-    ///
-    /// # Errors
-    /// [`BadKey`] if a key cannot be used.
     pub fn new(settings: &AlipaySettings, environment: Environment) -> Result<Self, BadKey> {
         Ok(Self {
             base_url: settings.base_url.clone(),
@@ -86,10 +83,7 @@ impl Alipay {
         })
     }
 
-    /// Checks that a text can be a trade number at Alipay.
-    ///
-    /// # Errors
-    /// A description of valid trade numbers.
+    /// Checks that a text can be a trade number at Alipay. The error describes valid numbers.
     pub fn check_trade_no(trade_no: &str) -> Result<(), String> {
         let legal = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
         if (1..=64).contains(&trade_no.len()) && trade_no.bytes().all(legal) {

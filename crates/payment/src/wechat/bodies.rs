@@ -75,8 +75,8 @@ impl Transaction {
         Self { appid: Some(appid.to_owned()), ..self }
     }
 
-    /// Converts the trade. The result has a discrepancy if the trade belongs to another merchant or application. `signed_body`
-    /// is the signed text.
+    /// Converts the trade. The result has a discrepancy if the trade belongs to another merchant or application.
+    /// `signed_body` is the signed text.
     pub(super) fn into_trade(self, mchid: &str, appids: &[String], signed_body: &[u8]) -> Result<Trade, GatewayFault> {
         let state = trade_state(&self.trade_state);
         let discrepancy = if self.mchid != mchid {

@@ -28,9 +28,6 @@ pub struct VerificationKey {
 
 impl VerificationKey {
     /// Reads the key of a platform certificate in PEM form.
-    ///
-    /// # Errors
-    /// [`BadKey`] if the text is not a certificate.
     pub fn from_certificate(pem: &[u8]) -> Result<Self, BadKey> {
         let bad = |what: &str| BadKey(format!("the file is not a certificate in PEM form: {what}"));
         let der: CertificateDer<'_> = first_pem(pem, "CERTIFICATE")?;
@@ -47,9 +44,6 @@ impl VerificationKey {
     }
 
     /// Reads a public key in PEM form, with its ID `PUB_KEY_ID_…`.
-    ///
-    /// # Errors
-    /// [`BadKey`] if the ID or the key is not valid.
     pub fn from_public_key(id: &str, pem: &[u8]) -> Result<Self, BadKey> {
         if !id.starts_with("PUB_KEY_ID_") {
             return Err(BadKey(format!("the ID of a public key must begin with PUB_KEY_ID_, but is {id:?}")));

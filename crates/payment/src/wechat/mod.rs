@@ -43,18 +43,12 @@ impl WeChatPay {
     pub const MIN_CLOSE_AGE: Duration = Duration::from_mins(5);
 
     /// Creates a client. It sends nothing yet.
-    ///
-    /// # Errors
-    /// [`BadKey`] if a key cannot be used.
     pub fn new(settings: WeChatSettings, environment: Environment) -> Result<Self, BadKey> {
         let (refund_language, min_close_age) = (settings.refund_language, settings.min_close_age);
         Ok(Self { client: Client::new(settings, environment)?, refund_language, min_close_age })
     }
 
-    /// Checks that a text can be a trade number at WeChat Pay.
-    ///
-    /// # Errors
-    /// A description of valid trade numbers.
+    /// Checks that a text can be a trade number at WeChat Pay. The error describes valid numbers.
     pub fn check_trade_no(trade_no: &str) -> Result<(), String> {
         TradeNumber::read(trade_no).map(drop)
     }

@@ -69,14 +69,15 @@ impl Intake {
         Ok(old)
     }
 
-    /// Loads orders that have changed at the shop, which records their state and arms their timeouts. An order that makes
-    /// a call fail is left to its message.
+    /// Loads orders that have changed at the shop, which records their state and arms their timeouts. An order that
+    /// makes a call fail is left to its message.
     pub(super) async fn load(&self, ids: &[OrderId]) -> Result<(), StoreError> {
         load_apart(&self.store, ids).await.map(drop)
     }
 }
 
-/// Returns the order as Overdue stores it until its deadline. Its trades are read then, because they may begin until then.
+/// Returns the order as Overdue stores it until its deadline. Its trades are read then, because they may begin until
+/// then.
 fn remote_order(id: OrderId, terms: Option<OrderTerms>) -> RemoteOrder {
     // An order whose row has a mistake is due at once, so that an operator sees the mistake.
     let terms = terms.unwrap_or_else(|| {

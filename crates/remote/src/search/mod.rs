@@ -37,8 +37,8 @@ const REST_FACTOR: u32 = 200;
 const RETRY_EVERY: Duration = Duration::from_millis(500);
 
 impl OrderSearch {
-    /// Returns a search that starts with [`OrderSearch::run`]. It works while `is_leader` returns true. `client` connects
-    /// to Overdue's own database.
+    /// Returns a search that starts with [`OrderSearch::run`]. It works while `is_leader` returns true. `client`
+    /// connects to Overdue's own database.
     #[must_use]
     pub fn new(
         database: Arc<ShopDatabase>,

@@ -32,8 +32,8 @@ impl OrderSearch {
         }
     }
 
-    /// Loads orders again that were closed a minute ago. A payment that has begun meanwhile is then found, and closed or
-    /// refunded.
+    /// Loads orders again that were closed a minute ago. A payment that has begun meanwhile is then found, and closed
+    /// or refunded.
     async fn read_late_trades(&self) -> Result<(), StoreError> {
         loop {
             let closed = self.intake.closes.recorded(ORDERS_MAX).await?;

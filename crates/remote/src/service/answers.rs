@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn silence_a_second_answer_and_an_unknown_word_are_no_verdicts() {
+    fn missing_duplicate_and_unknown_answers_are_no_verdicts() {
         let requested = ids(&["a", "b", "c", "d", "e"]);
         let items = vec![
             json!({ "id": "a", "outcome": "done", "at": "2026-11-22T08:30:00Z", "more": 1 }),
@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn an_order_is_told_of_or_it_is_said_what_is_wrong_with_it() {
+    fn an_order_is_read_or_its_mistake_is_named() {
         let whole = json!({
             "id": "a", "status": "pending", "payment_deadline": "2026-11-22T16:30:00.123456789+08:00", "revision": 7,
             "amount_minor": 1999, "currency": "CNY", "payment": { "gateway": "wechat" },

@@ -54,10 +54,7 @@ pub struct ShopService {
 const DESCRIBED_FOR: Duration = Duration::from_mins(1);
 
 impl ShopService {
-    /// Creates a client. It sends nothing yet.
-    ///
-    /// # Errors
-    /// A message if a secret is too short.
+    /// Creates a client. It sends nothing yet. Fails if a secret is too short.
     pub fn new(settings: &ShopServiceSettings, environment: Environment) -> Result<Self, String> {
         let ShopServiceSettings { base_url, key_id, secret, old_secret, call_timeout, .. } = settings.clone();
         let client = SignedClient::new(base_url, &key_id, (secret, old_secret), call_timeout, environment);
@@ -89,11 +86,8 @@ impl ShopService {
         self.client.host()
     }
 
-    /// Returns the features and the current time of the service. The result is reused for a minute.
-    ///
-    /// # Errors
-    /// [`CallFault`]. `Misconfigured` also means that the service implements another contract, or that its clock is
-    /// wrong by five minutes.
+    /// Returns the features and the current time of the service. The result is reused for a minute. `Misconfigured`
+    /// also means that the service implements another contract, or that its clock is wrong by five minutes.
     pub async fn described(&self) -> Result<Described, CallFault> {
         let mut known = self.described.lock().await;
         if let Some((at, described)) = known.as_ref().filter(|(at, _)| at.elapsed() < DESCRIBED_FOR) {
@@ -138,9 +132,6 @@ impl ShopService {
     }
 
     /// Returns a page of pending orders that are past their deadline.
-    ///
-    /// # Errors
-    /// [`CallFault`].
     pub(crate) async fn overdue_orders(&self, request: &Value) -> Result<OverdueAnswer, CallFault> {
         self.overdue_pause.check()?;
         self.call("/orders/overdue", request, &self.overdue_pause).await
@@ -148,9 +139,6 @@ impl ShopService {
 
     /// Reports the state of unpaid trades at their gateways, if the service supports that. Reports are dropped while an
     /// earlier one is being sent or no call is free, so that they never delay other calls.
-    ///
-    /// # Errors
-    /// [`CallFault`].
     pub(crate) async fn send_notes(&self, items: Vec<Value>) -> Result<(), CallFault> {
         let described = self.described().await?;
         if !described.offers(Feature::Note) {

@@ -35,11 +35,12 @@ impl Recorded {
                     format!("payment {trade_no} at {gateway} was recorded, but the order still waits")
                 }))
             }
-            // The shop may have accepted the payment of an order that had been closed, and has no stock for it. The refund
-            // then needs a person.
+            // The shop may have accepted the payment of an order that had been closed, and has no stock for it. The
+            // refund then needs an operator.
             _ if self.is_closed => Outcome::Late,
             OrderStatus::Paid => Outcome::Done(None),
-            // Only an order that Overdue has closed is unpaid for certain. A refund would be wrong if `paid` missed a status.
+            // Only an order that Overdue has closed is unpaid for certain. A refund would be wrong if `paid` missed a
+            // status.
             OrderStatus::Cancelled | OrderStatus::Closed => Outcome::Refused(format!(
                 "{gateway} has received payment {trade_no}, but the shop has ended the order without it: refund it at the gateway, or correct `paid` in the shop file"
             )),
@@ -85,7 +86,8 @@ impl ShopTables {
         Ok(kept.filter(|(_, reply)| is_closed(reply)).map(|(id, _)| id).collect())
     }
 
-    /// Has payments recorded that the shop has missed, as its file describes. Returns why some of the orders still wait.
+    /// Has payments recorded that the shop has missed, as its file describes. Returns why some of the orders still
+    /// wait.
     async fn record_missed(&self, payments: &[&Payment], by: &Actor) -> Result<HashMap<OrderId, String>, StoreError> {
         let mut obstacles = HashMap::new();
         if let Some(service) = &self.payment_service {

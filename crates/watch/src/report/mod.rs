@@ -31,10 +31,8 @@ pub struct ReportRequest<'a> {
     pub orders_max: u32,
 }
 
-/// Makes the report about this watch. It changes nothing; closes in the shop's MySQL are tried and rolled back.
-///
-/// # Errors
-/// [`StoreError`] if Overdue's own database cannot be queried. A shop that cannot be reached is an obstacle.
+/// Makes the report about this watch. It changes nothing; closes in the shop's MySQL are tried and rolled back. A shop
+/// that cannot be reached is an obstacle, not an error.
 pub async fn report(period: WatchPeriod, request: ReportRequest<'_>) -> Result<Report, StoreError> {
     let ReportRequest { reader, tables, within, orders_max } = request;
     let end = period.ended_at.unwrap_or_else(OffsetDateTime::now_utc);

@@ -73,9 +73,9 @@ pub(crate) enum Fault {
     Store(Duration),
 }
 
-/// Number of orders that must fail, with no success between them, before the order store is at fault. Until then, orders
-/// that fail repeatedly are parked, even if the cause is a fault of the order store that its readiness check cannot
-/// find.
+/// Number of orders that must fail, with no success between them, before the order store is at fault. Until then,
+/// orders that fail repeatedly are parked, even if the cause is a fault of the order store that its readiness check
+/// cannot find.
 pub(crate) const STORE_FAULT_ORDERS: usize = 8;
 
 /// Number of refusals after which an order is at fault although no other has succeeded, provided that few others have

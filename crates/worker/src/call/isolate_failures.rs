@@ -71,8 +71,8 @@ impl<'a, I: Clone + Eq + Hash + Display + Send + Sync + 'static> FailureIsolator
         Ok(replies)
     }
 
-    /// Makes calls until each item has a reply. Returns an error instead if the order store is not ready, or is too slow
-    /// or too busy for every order: then nothing has succeeded, and the whole batch is to be repeated.
+    /// Makes calls until each item has a reply. Returns an error instead if the order store is not ready, or is too
+    /// slow or too busy for every order: then nothing has succeeded, and the whole batch is to be repeated.
     async fn call_parts<'b, T, R>(
         &self,
         batch: &'b [T],

@@ -124,7 +124,8 @@ impl CircuitBreaker {
     /// Records the result of a call; `None` means success. Returns true if a failure is the trade's own, and false if
     /// it affects every trade.
     pub(crate) fn record(&self, permit: &CallPermit<'_>, about: &str, fault: Option<&GatewayFault>) -> bool {
-        // A gateway that refuses a single trade or refund is available. It has no reason to refuse queries about several.
+        // A gateway that refuses a single trade or refund is available. It has no reason to refuse queries about
+        // several.
         let is_rejected = matches!(fault, Some(GatewayFault::Rejected { .. }));
         if !is_rejected || (self.call == QUERY && self.last_calls().has_refused_another(about)) {
             self.last_calls().add(fault);

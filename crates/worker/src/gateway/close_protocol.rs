@@ -22,13 +22,17 @@ const TRIES: Policy = Policy { initial: Duration::from_millis(200), max: Duratio
 pub(crate) async fn run_close_protocol(client: &GatewayClient, query: TradeQuery, time: ServerTime) -> TradeAnswer {
     let payment = &query.payment;
     if let Err(detail) = client.gateway.check_trade_no(&payment.trade_no) {
-        return TradeAnswer { query, verdict: Verdict::person(ParkReason::IllegalTradeNo, detail), exists: false };
+        return TradeAnswer {
+            query,
+            verdict: Verdict::needs_operator(ParkReason::IllegalTradeNo, detail),
+            exists: false,
+        };
     }
     let started_at = Instant::now();
     let mut delays = TRIES.delays();
     let mut payment = payment.clone();
-    // The shop's record does not show that the trade exists if it comes late, or if it belongs to another trade of the order:
-    // a shop may mark all of them as created at once.
+    // The shop's record does not show that the trade exists if it comes late, or if it belongs to another trade of the
+    // order: a shop may mark all of them as created at once.
     if payment.prepay == Prepay::Created && !query.is_seen && (query.is_other_seen || client.gateway.has_late_trades())
     {
         payment.prepay = Prepay::Attempted;

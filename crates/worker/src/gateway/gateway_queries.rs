@@ -56,7 +56,7 @@ impl<'a> GatewayQueries<'a> {
     fn client(&self, gateway: &str) -> Result<Arc<GatewayClient>, Verdict> {
         if self.gateways.is_gone(gateway) {
             let detail = format!("the account {gateway} cannot be queried about the payment");
-            return Err(Verdict::person(ParkReason::AccountGone, detail));
+            return Err(Verdict::needs_operator(ParkReason::AccountGone, detail));
         }
         let held = || Verdict::Held(format!("the payment gateway {gateway} is not configured in this process"));
         self.gateways.client(gateway).ok_or_else(held)

@@ -137,10 +137,8 @@ impl Gateways {
         self.accounts.iter().map(entry).collect()
     }
 
-    /// Checks that a trade at this gateway can have this number. Every number passes at an unknown gateway.
-    ///
-    /// # Errors
-    /// A description of valid numbers.
+    /// Checks that a trade at this gateway can have this number. Every number passes at an unknown gateway. The error
+    /// describes valid numbers.
     pub fn check_trade_no(&self, gateway: &str, trade_no: &str) -> Result<(), String> {
         self.client(gateway).map_or(Ok(()), |client| client.gateway.check_trade_no(trade_no))
     }

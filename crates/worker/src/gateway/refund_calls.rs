@@ -49,8 +49,8 @@ async fn request_earlier(
     }
 }
 
-/// Queries a refund, which may have got a number of its own when it was requested. That number is queried first, because
-/// a payment service does not report which payment a refund belongs to.
+/// Queries a refund, which may have got a number of its own when it was requested. That number is queried first,
+/// because a payment service does not report which payment a refund belongs to.
 pub(crate) async fn query_refund(
     client: &GatewayClient,
     request: &RefundRequest,

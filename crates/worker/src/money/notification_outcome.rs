@@ -9,10 +9,10 @@ pub enum NotificationOutcome {
     /// The notification reports a payment of this order, which was recorded.
     Credited(OrderId, PaymentOutcome),
     /// The notification reports a payment that does not match this order, for this reason. The payment is in the table
-    /// `refunds`, for a person.
+    /// `refunds`, for an operator.
     Mismatch(OrderId, String),
-    /// The notification reports a payment of an order that does not exist. The payment is in the table `refunds`, for a
-    /// person.
+    /// The notification reports a payment of an order that does not exist. The payment is in the table `refunds`, for
+    /// an operator.
     UnknownOrder,
     /// The notification reports the end of a refund, which was recorded.
     Refund,

@@ -51,10 +51,8 @@ impl Notifications {
     }
 
     /// Verifies the signature of a notification, decrypts it, and records the payment or refund that it reports.
-    /// Notifications may arrive repeatedly and in any order, because the order's status decides under a lock.
-    ///
-    /// # Errors
-    /// [`NotificationError`] if nothing was recorded.
+    /// Notifications may arrive repeatedly and in any order, because the order's status decides under a lock. After an
+    /// error, nothing was recorded.
     pub async fn take(
         &self,
         gateway: &str,
@@ -190,7 +188,7 @@ impl Notifications {
                 let loaded = self.store.store.load(std::slice::from_ref(&id), Some(gateway)).await?;
                 self.credit(client, id, loaded, notified).await
             }
-            // Only a person can divide the money between several orders.
+            // Only an operator can divide the money between several orders.
             (Some(id), Some(other)) => {
                 let detail = format!("the trade is on record for several orders, among them {other} and {id}");
                 Ok(NotificationOutcome::Mismatch(id, detail))

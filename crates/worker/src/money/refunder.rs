@@ -1,4 +1,4 @@
-//! Refunds of late payments: each is requested, and followed until the money has arrived or a person is needed.
+//! Refunds of late payments: each is requested, and followed until the money has arrived or an operator is needed.
 
 use std::time::{Duration, Instant};
 
@@ -126,7 +126,7 @@ impl Refunder {
     fn progress(&self, due: &DueRefund, answer: Result<Refund, CallError>) -> RefundProgress {
         let settings = &self.gateways.settings;
         let attempts = due.attempts.saturating_add(1);
-        // A refund that the gateway has not accepted for this long needs a person, whatever the reason.
+        // A refund that the gateway has not accepted for this long needs an operator, whatever the reason.
         let is_too_old = due.step == RefundStep::Request && due.age >= settings.refund_age_max;
         // A request may succeed as soon as the gateway works or the merchant has money, so its attempts are not limited
         // unless the gateway refuses it for another reason.

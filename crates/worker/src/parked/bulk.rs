@@ -132,10 +132,8 @@ async fn publish(
     (published, results.into_iter().find_map(Result::err))
 }
 
-/// Moves parked messages from one state to another and returns their number.
-///
-/// # Errors
-/// [`BulkError`]. Some messages may have been moved; `progress` has the number of those that were handled.
+/// Moves parked messages from one state to another and returns their number. After an error, `progress` has the number
+/// of messages that were handled.
 pub async fn move_parked(
     table: &ParkedTable,
     selection: &ParkedSelection,

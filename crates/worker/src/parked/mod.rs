@@ -1,4 +1,4 @@
-//! Handles parked messages, which need a person. The `recorder` moves them from their queue into the database, and
+//! Handles parked messages, which need an operator. The `recorder` moves them from their queue into the database, and
 //! `bulk` publishes or drops many of them if an operator requests it.
 
 pub(crate) mod bulk;

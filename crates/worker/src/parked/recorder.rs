@@ -61,10 +61,8 @@ impl ParkedRecorder {
         self.publisher.close().await;
     }
 
-    /// Records the messages that are in the queue now. Commands call it, because no worker may be running.
-    ///
-    /// # Errors
-    /// A sentence if the broker or the database fails. Messages that were not recorded stay in the queue.
+    /// Records the messages that are in the queue now. Commands call it, because no worker may be running. After an
+    /// error, messages that were not recorded stay in the queue.
     pub async fn record_waiting(mut self) -> Result<(), String> {
         let broker = self.broker.clone();
         let open = async || ParkedQueue::open(&broker).await.map_err(|error| error.to_string());
@@ -163,7 +161,7 @@ impl ParkedRecorder {
         }
     }
 
-    /// Drops messages whose orders have settled in another way, because they do not need a person.
+    /// Drops messages whose orders have settled in another way, because they do not need an operator.
     async fn drop_settled(&mut self) {
         if self.dropped_at.elapsed() < DROP_INTERVAL {
             return;

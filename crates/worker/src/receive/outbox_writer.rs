@@ -42,9 +42,9 @@ impl OutboxWriter {
         Self { store, metrics, warnings: Throttle::default() }
     }
 
-    /// Writes the orders of early messages into the outbox and returns the order store's time. `None` means that nothing
-    /// was written, and the messages have to be handled as if they were punctual. The outbox stores no attempts, so
-    /// their count starts at zero again.
+    /// Writes the orders of early messages into the outbox and returns the order store's time. `None` means that
+    /// nothing was written, and the messages have to be handled as if they were punctual. The outbox stores no
+    /// attempts, so their count starts at zero again.
     pub(crate) async fn put_back(
         &self,
         messages: &[TimeoutMessage],

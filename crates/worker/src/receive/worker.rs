@@ -63,11 +63,8 @@ impl Worker {
     }
 
     /// Runs all pipelines until `shutdown`. Each then finishes its current batch; a batch that waits for a gateway
-    /// returns to the queue. Failures of servers are retried and never end the worker.
-    ///
-    /// # Errors
-    /// [`JoinError`] if a pipeline panicked. The other pipelines are stopped, and the broker delivers all
-    /// unacknowledged messages again.
+    /// returns to the queue. Failures of servers are retried and never end the worker. Fails if a pipeline panicked.
+    /// The other pipelines are stopped then, and the broker delivers all unacknowledged messages again.
     pub async fn run(self, shutdown: CancellationToken) -> Result<(), JoinError> {
         let retry_until = RetryUntil::until_shutdown(shutdown, self.gateways.metrics.waits.clone());
         let mut tasks = JoinSet::new();

@@ -62,8 +62,8 @@ impl PassiveClose {
     }
 
     /// Settles the order if its deadline has passed. Returns when that is done, or after `wait` while the work goes on.
-    /// Simultaneous requests for an order share the work. `by` is the author in the order log if a person requests the
-    /// close. The caller must load the order to see the result.
+    /// Simultaneous requests for an order share the work. `by` is the author in the order log if an operator requests
+    /// the close. The caller must load the order to see the result.
     pub async fn settle_if_due(&self, id: &OrderId, by: Option<Actor>, wait: Duration) {
         if let Some(mut ended) = self.start(id, by) {
             // A timeout and a dropped sender are both expected.

@@ -150,8 +150,8 @@ impl PlanRules {
         }
     }
 
-    /// Returns true if the gateways are to be queried about an order that has time left. The sweep finds only those that
-    /// were extended: a gateway may have closed a trade before, and the customer needs to know.
+    /// Returns true if the gateways are to be queried about an order that has time left. The sweep finds only those
+    /// that were extended: a gateway may have closed a trade before, and the customer needs to know.
     fn queries_extended_order(&self, loaded: &LoadedOrder, answers: &[TradeAnswer]) -> bool {
         self.source == OrderSource::SweepGateway && answers.is_empty() && loaded.facts.payable().next().is_some()
     }

@@ -36,8 +36,8 @@ pub(crate) struct Resolver {
     skips_load_until: Arc<Mutex<Option<Instant>>>,
 }
 
-/// Time after which a batch is loaded again. Only a load returns the order store's exact time, by which pipelines wait for
-/// deadlines.
+/// Time after which a batch is loaded again. Only a load returns the order store's exact time, by which pipelines wait
+/// for deadlines.
 const SKIP_LOAD_MAX: Duration = Duration::from_secs(10);
 
 /// Number of rounds in which an order may change between load and close. After that, something must be wrong with the
@@ -120,8 +120,8 @@ impl Resolver {
         Ok(progress.batch.settled)
     }
 
-    /// Closes the orders that need no decision: they are due and nobody has begun to pay them. The others stay open. For
-    /// these, the call was in vain, which costs them about as much as the others save.
+    /// Closes the orders that need no decision: they are due and nobody has begun to pay them. The others stay open.
+    /// For these, the call was in vain, which costs them about as much as the others save.
     async fn close_due(&self, progress: &mut OrderProgress<'_>, context: &Context) -> Result<(), Interrupted> {
         let (by, trace, time) = (&context.by, context.trace.as_ref(), progress.batch.settled.time);
         let ids = std::mem::take(&mut progress.batch.open);
@@ -302,7 +302,8 @@ impl Resolver {
     }
 }
 
-/// Retries `record` while the order store is unavailable. Other errors are only logged, because no outcome depends on it.
+/// Retries `record` while the order store is unavailable. Other errors are only logged, because no outcome depends on
+/// it.
 async fn record_or_log<'a>(
     retry_until: &RetryUntil,
     problem: &str,

@@ -39,13 +39,13 @@ impl SharedStore {
     }
 
     /// Records money that cannot be credited, unless the shop reports that it has recorded the payment itself. Returns
-    /// true if a person must look at the money.
+    /// true if an operator must decide about the money.
     pub(crate) async fn record_unmatched(&self, unmatched: &UnmatchedPayment) -> Result<bool, StoreError> {
         if let Some(payment) = payment_of_unmatched(unmatched) {
             match self.store.is_payment_recorded(&payment).await {
                 Ok(true) => return Ok(false),
                 Err(error) if !is_about_orders(&error) => return Err(error),
-                // Without a clear answer from the shop, a person decides.
+                // Without a clear answer from the shop, an operator decides.
                 Ok(false) | Err(_) => {}
             }
         }

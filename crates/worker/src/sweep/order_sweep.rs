@@ -107,9 +107,9 @@ impl OrderSweep {
         }
     }
 
-    /// Settles the orders of a page that are not delayed. If only these orders keep the order store from answering, they
-    /// are delayed, and the next page gets half the time, so that a round without any success ends soon and leaves time
-    /// for timers.
+    /// Settles the orders of a page that are not delayed. If only these orders keep the order store from answering,
+    /// they are delayed, and the next page gets half the time, so that a round without any success ends soon and leaves
+    /// time for timers.
     async fn settle_page(
         &mut self,
         ids: &[OrderId],

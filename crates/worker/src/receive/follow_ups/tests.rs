@@ -82,12 +82,12 @@ fn rechecks_share_messages_with_the_same_attempts_and_back_off_only() {
 
 #[test]
 fn unsettled_orders_of_a_message_stay_together() {
-    let look = |made, in_s| Outcome::ReloadLater {
+    let reload = |made, in_s| Outcome::ReloadLater {
         attempts: attempts(made),
         when: RetryTime::at(now() + Duration::from_secs(in_s)),
     };
     let settled =
-        settled([("a".to_owned(), look(1, 5)), ("b".to_owned(), look(3, 9)), ("c".to_owned(), Outcome::Closed)]);
+        settled([("a".to_owned(), reload(1, 5)), ("b".to_owned(), reload(3, 9)), ("c".to_owned(), Outcome::Closed)]);
     let body = r#"{"v":1,"orders":[{"id":"a"},{"id":"b"},{"id":"c"},{"id":"a"}]}"#;
     let messages = [message(body), message("c")];
     let follow_ups = follow_ups(&messages.iter().collect::<Vec<_>>(), &settled, Vec::new(), WINDOW, now());

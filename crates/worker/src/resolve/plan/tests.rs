@@ -156,7 +156,7 @@ fn a_trade_that_may_still_appear_is_queried_again() {
 
 #[test]
 fn an_order_is_parked_if_its_confirmed_trade_is_denied() {
-    let missing = Verdict::person(ParkReason::TradeMissing, String::new());
+    let missing = Verdict::needs_operator(ParkReason::TradeMissing, String::new());
     assert_eq!(parked_for(&plan_answered(missing, 0)), ParkReason::TradeMissing);
 }
 
@@ -188,7 +188,7 @@ fn an_unavailable_gateway_costs_no_attempt() {
 #[test]
 fn a_wrong_payment_parks_the_order_and_changes_nothing() {
     for reason in [ParkReason::PaymentMismatch, ParkReason::RefundedAtGateway, ParkReason::IllegalTradeNo] {
-        let plan = plan_answered(Verdict::person(reason, String::new()), 0);
+        let plan = plan_answered(Verdict::needs_operator(reason, String::new()), 0);
         assert_eq!(parked_for(&plan), reason);
     }
 }
@@ -249,7 +249,7 @@ fn an_answer_about_another_trade_or_another_deadline_does_not_count() {
 }
 
 #[test]
-fn what_is_true_of_a_trade_is_recorded_although_its_order_was_extended() {
+fn the_state_of_a_trade_is_recorded_although_its_order_was_extended() {
     let queried = overdue_at_gateway();
     let extended = OrderFacts { deadline: Deadline::at(now() + MINUTE), ..queried.clone() };
     let noted = |facts: &OrderFacts, verdict, exists| {
@@ -287,7 +287,7 @@ fn the_trade_of_an_ended_order_is_queried_until_it_can_no_longer_appear() {
     let over = Verdict::Absent { payable_until: now() - Duration::from_secs(2) };
     let last = first_missed(20 * MINUTE, None, over);
     assert_eq!((finding(&last), last.rechecks.len()), (TradeFinding::Absent, 0));
-    let denied = || Verdict::person(ParkReason::TradeMissing, String::new());
+    let denied = || Verdict::needs_operator(ParkReason::TradeMissing, String::new());
     assert_eq!(finding(&first_missed(20 * MINUTE, None, denied())), TradeFinding::NotFound);
     let since = Some(now() - MINUTE);
     assert_eq!(finding(&first_missed(20 * MINUTE, since, denied())), TradeFinding::Gone);

@@ -69,8 +69,8 @@ impl<'a> OrderProgress<'a> {
         orders
     }
 
-    /// Records the reply to a payment. The next round settles the other trades of the order: one may be paid as well, and
-    /// one that a customer can still pay must be queried again.
+    /// Records the reply to a payment. The next round settles the other trades of the order: one may be paid as well,
+    /// and one that a customer can still pay must be queried again.
     pub(crate) fn take_payment_reply(
         &mut self,
         id: OrderId,

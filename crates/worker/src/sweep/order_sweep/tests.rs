@@ -152,7 +152,7 @@ async fn a_page_that_cannot_be_settled_delays_no_other() {
 }
 
 #[tokio::test]
-async fn a_book_that_cannot_list_overdue_orders_has_no_sweep() {
+async fn a_store_that_cannot_list_overdue_orders_has_no_sweep() {
     let store = FakeStore::with(&[("1", due_since(overdue(), 2 * GRACE))]);
     store.state().no_pages = true;
     let ended = run_round(&mut order_sweep(&store, &Gateways::none())).await;
