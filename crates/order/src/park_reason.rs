@@ -130,8 +130,9 @@ park_reasons! {
 
 // Advice that several reasons share.
 const CORRECT_PUBLISHER: &str = "Correct the publisher, have it publish again, then drop the message.";
-const NAME_ID_FIELD: &str = "If the message is an object of the shop's own, name the field that holds the ID in `OVERDUE_ORDER_ID_FIELD` of \
-     the workers, then requeue. Otherwise correct the publisher, have it publish again, then drop the message.";
+const NAME_ID_FIELD: &str = "If the message is an object of the shop's own, name the field that holds the ID in \
+    `OVERDUE_ORDER_ID_FIELD` of the workers, then requeue. Otherwise correct the publisher, have it publish again, \
+    then drop the message.";
 const CORRECT_ROW: &str = "Correct the row that the detail names, then requeue.";
 const REPLACE_PAYMENT: &str =
     "Set `state = 'closed'` of the wrong row in `payments`, insert the right one, then requeue.";

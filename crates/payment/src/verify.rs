@@ -238,8 +238,9 @@ impl Service {
 
     /// The refund has a number of its own, because a service may reject a number for ever after it has done so once.
     fn refund_of_missing_trade(&self) -> Value {
+        let number = &self.missing_no;
         json!({
-            "refund_no": format!("{}-refused", self.missing_no), "trade_no": self.missing_no, "transaction_id": self.missing_no,
+            "refund_no": format!("{number}-refused"), "trade_no": number, "transaction_id": number,
             "amount_minor": 1, "currency": "CNY", "reason": "a probe",
         })
     }

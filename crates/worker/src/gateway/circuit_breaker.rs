@@ -150,7 +150,8 @@ impl CircuitBreaker {
                         gateway,
                         call,
                         fault,
-                        "the payment gateway is unavailable; orders with a payment there stay as they are until it answers"
+                        "the payment gateway is unavailable; orders with a payment there stay as they are \
+                         until it answers"
                     );
                     *state = open(fault, std::mem::take(suspects));
                     self.open_count.inc();
