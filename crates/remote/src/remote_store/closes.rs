@@ -1,0 +1,134 @@
+//! Closes orders at the shop, and records that in Overdue's table.
+
+use std::collections::{HashMap, HashSet};
+use std::time::Duration;
+
+use order::{OrderId, OrderStatus};
+use store::{Actor, CloseRequest, ClosedOrder, ItemReply, Reply, ServerTime, StoreError, StoreResult};
+use trace::TraceParent;
+
+use super::RemoteStore;
+use crate::reconcile::settle_begun;
+use crate::shop::{LoadResult, Outcome, Settled};
+use crate::terms::reply_to_close;
+
+/// Maximum number of orders that are closed before their closes are recorded, if the shop does not remember them.
+const CLOSES_MAX: usize = 2048;
+
+impl RemoteStore {
+    /// Closes orders, a limited number at a time if the shop does not remember its closes.
+    pub(super) async fn close_in_parts(
+        &self,
+        closings: &[CloseRequest],
+        by: &Actor,
+        trace: Option<&TraceParent>,
+    ) -> StoreResult<ClosedOrder> {
+        let first = if self.begun.is_some() { closings.len().min(CLOSES_MAX) } else { closings.len() };
+        let (first, rest) = closings.split_at(first);
+        let mut replies = self.close(first, by, trace).await?;
+        let mut parts = rest.chunks(CLOSES_MAX);
+        while let Some(part) = parts.next() {
+            match self.close(part, by, trace).await {
+                Ok(reply) => replies.items.extend(reply.items),
+                Err(_) => {
+                    // These orders are loaded again, which shows if the problem lasts.
+                    let open = part.iter().chain(parts.by_ref().flatten());
+                    replies.items.extend(open.map(|closing| (closing.id.clone(), ItemReply::Changed)));
+                }
+            }
+        }
+        Ok(replies)
+    }
+
+    /// Closes orders at the shop, and records that.
+    async fn close(
+        &self,
+        closings: &[CloseRequest],
+        by: &Actor,
+        trace: Option<&TraceParent>,
+    ) -> StoreResult<ClosedOrder> {
+        let changed = self.changed_since_load(closings).await?;
+        let unchanged: Vec<CloseRequest> =
+            closings.iter().filter(|closing| !changed.contains(&closing.id)).cloned().collect();
+        let all = self.shop.with_groups(&unchanged);
+        let Settled { now, verdicts, partial_failure } = self.close_at_shop(&all, by).await?;
+        let mut replies: HashMap<OrderId, ItemReply<ClosedOrder>> =
+            changed.into_iter().map(|id| (id, ItemReply::Changed)).collect();
+        let mut done = Vec::new();
+        for closing in &all {
+            let reply = match verdicts.get(&closing.id) {
+                Some(Ok(Outcome::Done(at))) => {
+                    done.push(closing.clone());
+                    let late = at.unwrap_or(now) - closing.deadline.instant();
+                    let lateness = Duration::try_from(late).unwrap_or_default();
+                    ItemReply::Done(ClosedOrder { lateness, without_stock: None })
+                }
+                verdict => reply_to_close(verdict),
+            };
+            replies.insert(closing.id.clone(), reply);
+        }
+        // The orders are closed, even if Overdue's table fails now. Missing rows are then written when the orders are
+        // loaded next.
+        let kept = self.table.record_closes(&done, by, trace).await.inspect_err(|_| {
+            self.unclear.add(done.iter().map(|closing| &closing.id));
+        })?;
+        let unrecorded: HashSet<OrderId> =
+            kept.items.into_iter().filter(|(_, item)| !matches!(item, ItemReply::Done(_))).map(|(id, _)| id).collect();
+        if let Some(begun) = &self.begun {
+            let recorded =
+                done.iter().map(|closing| &closing.id).filter(|id| !unrecorded.contains(id)).collect::<Vec<_>>();
+            settle_begun(&*self.shop, begun, &recorded).await?;
+        }
+        replies.extend(unrecorded.into_iter().map(|id| (id, ItemReply::Changed)));
+        // The error makes the caller repeat the batch, which returns `done` again for these orders.
+        partial_failure.map_or(Ok(()), Err)?;
+        for other in &all[unchanged.len()..] {
+            replies.remove(&other.id);
+        }
+        Ok(Reply { time: ServerTime::from(now), items: replies })
+    }
+
+    /// Returns the orders whose last attempt to settle had an unknown result, and that have changed since they were
+    /// loaded.
+    async fn changed_since_load(&self, closings: &[CloseRequest]) -> Result<HashSet<OrderId>, StoreError> {
+        let unclear = self.unclear.among(closings);
+        if unclear.is_empty() {
+            return Ok(HashSet::new());
+        }
+        let ids: Vec<OrderId> = unclear.iter().map(|closing| closing.id.clone()).collect();
+        let (_, reported) = self.shop.load(&ids).await?;
+        let stands = |closing: &&CloseRequest| match reported.get(&closing.id) {
+            Some(Ok(LoadResult::Order(facts))) => {
+                facts.status == OrderStatus::Pending && Some(&facts.revision) == closing.revision.as_ref()
+            }
+            _ => false,
+        };
+        let changed =
+            unclear.into_iter().filter(|closing| !stands(closing)).map(|closing| closing.id.clone()).collect();
+        self.unclear.remove(&ids);
+        Ok(changed)
+    }
+
+    /// Closes orders at the shop. If the shop does not remember that, the attempt is recorded before, and stays on
+    /// record for orders that are or may be closed.
+    async fn close_at_shop(&self, closings: &[CloseRequest], by: &Actor) -> Result<Settled, StoreError> {
+        let attempt = match &self.begun {
+            Some(begun) => Some((begun, begun.begin(closings).await?)),
+            None => None,
+        };
+        let settled = self.shop.close(closings, by).await;
+        let ids: Vec<OrderId> = closings.iter().map(|closing| closing.id.clone()).collect();
+        self.note_unclear(&ids, &settled);
+        if let Some((begun, attempt)) = attempt {
+            let is_open = |id: &&OrderId| match &settled {
+                Ok(Settled { verdicts, .. }) => {
+                    matches!(verdicts.get(*id), Some(Ok(outcome)) if !matches!(outcome, Outcome::Done(_)))
+                }
+                // Without a result for any order, nothing was done.
+                Err(_) => true,
+            };
+            begun.abandon(&attempt, &ids.iter().filter(is_open).collect::<Vec<_>>()).await?;
+        }
+        settled
+    }
+}
