@@ -11,7 +11,8 @@ const DIFFERENCE_MAX: Duration = Duration::minutes(5);
 /// The clocks of the database and of this process are too far apart. One of them is wrong, and it is unknown which.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "the database's clock shows {}, and the clock of this process {}: synchronize both machines by NTP; until the clocks agree, no order closes and no timer fires here",
+    "the database's clock shows {}, and the clock of this process {}: synchronize both machines by NTP; \
+     until the clocks agree, no order closes and no timer fires here",
     whole_seconds(*.database),
     whole_seconds(*.process)
 )]

@@ -16,7 +16,8 @@ pub enum BadOrderId {
     TooLong(usize),
     /// The text contains a control character or a line break, or has a space at either end.
     #[error(
-        "character {character:?} at position {position} is not allowed in an order ID: no control characters, no line breaks, no space at either end"
+        "character {character:?} at position {position} is not allowed in an order ID: no control characters, \
+         no line breaks, no space at either end"
     )]
     IllegalCharacter {
         /// The character.

@@ -58,7 +58,12 @@ impl CommandHandler {
 
     /// Opens the queue, works until the queue ends, and closes it.
     async fn session(&mut self, delays: &mut Delays) -> Result<(), String> {
-        if self.timers.wait_for_commands(&self.retry_until).await.is_err() {
+        if self
+            .retry_until
+            .retry(COMMANDS_PROBLEM, |_| false, || self.timers.timers.ready_for_commands())
+            .await
+            .is_err()
+        {
             return Ok(());
         }
         let mut queue = CommandQueue::open(&self.broker).await.map_err(|error| error.to_string())?;

@@ -181,7 +181,8 @@ impl Alipay {
 }
 
 /// Error message that covers a common mistake: the application's own public key instead of Alipay's.
-const WRONG_SIGNATURE: &str = "the signature is wrong, or OVERDUE_ALIPAY_PUBLIC_KEY_FILE does not contain Alipay's public key (but perhaps the application's)";
+const WRONG_SIGNATURE: &str = "the signature is wrong, \
+    or OVERDUE_ALIPAY_PUBLIC_KEY_FILE does not contain Alipay's public key (but perhaps the application's)";
 
 /// Code of a successful call.
 const SUCCESS: &str = "10000";

@@ -65,7 +65,8 @@ const PUBLIC_KEY: &str = "PUB_KEY_ID_";
 
 /// Advice for merchants who registered since late 2024: they have a public key of WeChat Pay instead of platform
 /// certificates.
-const PUBLIC_KEY_ADVICE: &str = "download the public key of WeChat Pay from the merchant platform (API security), and set OVERDUE_WECHAT_PUBLIC_KEY_FILE and OVERDUE_WECHAT_PUBLIC_KEY_ID";
+const PUBLIC_KEY_ADVICE: &str = "download the public key of WeChat Pay from the merchant platform (API security), \
+    and set OVERDUE_WECHAT_PUBLIC_KEY_FILE and OVERDUE_WECHAT_PUBLIC_KEY_ID";
 
 /// Minimum time between two fetches of certificates, so that forged serial numbers do not cause a fetch each.
 const CERTIFICATES_FETCHED_EVERY: Duration = Duration::from_secs(10);
@@ -143,7 +144,8 @@ impl Client {
         let signature = rsa::sign(&self.key, &message)?;
         let (mchid, serial_no) = (&self.mchid, &self.serial_no);
         let authorization = format!(
-            "WECHATPAY2-SHA256-RSA2048 mchid=\"{mchid}\",nonce_str=\"{nonce}\",timestamp=\"{timestamp}\",serial_no=\"{serial_no}\",signature=\"{signature}\""
+            "WECHATPAY2-SHA256-RSA2048 mchid=\"{mchid}\",nonce_str=\"{nonce}\",timestamp=\"{timestamp}\",\
+             serial_no=\"{serial_no}\",signature=\"{signature}\""
         );
         let mut request = Request::builder()
             .method(method)

@@ -15,7 +15,8 @@ pub(super) struct TradeNumber<'a> {
 /// <https://pay.weixin.qq.com/doc/v3/merchant/4012791858>).
 pub(super) const RULE: (&str, &str) = (
     "^(combined:[A-Za-z0-9_|*-]{1,32}:)?[A-Za-z0-9_|*-]{6,32}$",
-    "WeChat Pay's trade numbers have 6 to 32 characters of A-Z a-z 0-9 _ - | *, and a trade of a combined payment has the form combined:COMBINED_NUMBER:NUMBER",
+    "WeChat Pay's trade numbers have 6 to 32 characters of A-Z a-z 0-9 _ - | *, \
+     and a trade of a combined payment has the form combined:COMBINED_NUMBER:NUMBER",
 );
 
 /// Characters that are not escaped in a path: all those of trade and refund numbers except `|`.

@@ -88,7 +88,8 @@ impl RemoteStore {
                     && known.state == PaymentState::Paid
             };
             if order.facts.status == OrderStatus::Pending && order.facts.payments.iter().any(is_made) {
-                let why = "the order was opened again while the refund of its payment needs an operator: settle the refund first";
+                let why = "the order was opened again while the refund of its payment needs an operator: \
+                    settle the refund first";
                 stuck.insert(payment.id.clone(), ItemReply::Refused(why.to_owned()));
             }
         }

@@ -68,7 +68,8 @@ impl Shop for ShopTables {
                 LoadedShopOrder::Order(order) => match self.unqueried_trade(&order, &gateways) {
                     Some(gateway) if order.status == OrderStatus::Pending && order.deadline.is_past(now) => {
                         LoadResult::Locked(format!(
-                            "its trade at {gateway} cannot be queried: configure this gateway, or add it to `unqueried_gateways` in the shop file"
+                            "its trade at {gateway} cannot be queried: configure this gateway, \
+                             or add it to `unqueried_gateways` in the shop file"
                         ))
                     }
                     _ => LoadResult::Order(reported(order, &gateways)),

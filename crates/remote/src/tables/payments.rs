@@ -5,7 +5,7 @@ use std::collections::{HashMap, HashSet};
 
 use mysql::{LoadedShopOrder, ShopPayment, ShopTrade};
 use order::{OrderId, OrderStatus};
-use store::{Actor, ItemReply, LoadedOrder, OrderStore as _, Payment, StoreError};
+use store::{Actor, ItemReply, OrderStore as _, Payment, StoreError};
 
 use super::{ShopTables, store_error};
 use crate::shop::{NoVerdict, Outcome, Settled, Shop as _};
@@ -42,7 +42,8 @@ impl Recorded {
             // Only an order that Overdue has closed is unpaid for certain. A refund would be wrong if `paid` missed a
             // status.
             OrderStatus::Cancelled | OrderStatus::Closed => Outcome::Refused(format!(
-                "{gateway} has received payment {trade_no}, but the shop has ended the order without it: refund it at the gateway, or correct `paid` in the shop file"
+                "{gateway} has received payment {trade_no}, but the shop has ended the order without it: \
+                 refund it at the gateway, or correct `paid` in the shop file"
             )),
         }
     }
@@ -82,8 +83,11 @@ impl ShopTables {
 
     async fn closed_by_overdue(&self, ids: &[OrderId]) -> Result<HashSet<OrderId>, StoreError> {
         let kept = self.table.store().load(ids, None).await?.items.into_iter();
-        let is_closed = |reply: &ItemReply<LoadedOrder>| matches!(reply, ItemReply::Done(order) if order.facts.status == OrderStatus::Closed);
-        Ok(kept.filter(|(_, reply)| is_closed(reply)).map(|(id, _)| id).collect())
+        let closed = kept.filter_map(|(id, reply)| match reply {
+            ItemReply::Done(order) if order.facts.status == OrderStatus::Closed => Some(id),
+            _ => None,
+        });
+        Ok(closed.collect())
     }
 
     /// Has payments recorded that the shop has missed, as its file describes. Returns why some of the orders still

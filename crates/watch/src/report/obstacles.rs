@@ -56,7 +56,8 @@ fn of_groups(comparison: &Comparison) -> Vec<Finding> {
         (
             &comparison.paid_afterwards,
             "would have been closed, and were paid afterwards",
-            "give customers more time, or exclude such orders from those that count as pending; or accept these lost sales",
+            "give customers more time, or exclude such orders from those that count as pending; \
+             or accept these lost sales",
         ),
         (
             &comparison.without_timeout,

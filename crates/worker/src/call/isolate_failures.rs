@@ -180,7 +180,13 @@ impl<'a, I: Clone + Eq + Hash + Display + Send + Sync + 'static> FailureIsolator
                     && !self.history.is_every_order_failing()
                     && let Some(more) = self.history.warnings.lets_through("suspected")
                 {
-                    tracing::warn!(%id, %error, more, "an order or timer fails repeatedly; it or the database may be at fault, because no other is due");
+                    tracing::warn!(
+                        %id,
+                        %error,
+                        more,
+                        "an order or timer fails repeatedly; it or the database may be at fault, \
+                         because no other is due"
+                    );
                 }
                 ItemReply::Later(delay)
             }
@@ -209,7 +215,13 @@ impl<'a, I: Clone + Eq + Hash + Display + Send + Sync + 'static> FailureIsolator
             && let Some(more) = self.history.warnings.lets_through("locked")
         {
             let count = locked.count() + 1;
-            tracing::warn!(count, %example, why, more, "orders or timers cannot be settled now; they are retried later");
+            tracing::warn!(
+                count,
+                %example,
+                why,
+                more,
+                "orders or timers cannot be settled now; they are retried later"
+            );
         }
     }
 }

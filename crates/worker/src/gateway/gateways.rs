@@ -94,7 +94,8 @@ impl Gateways {
                 tracing::error!(
                     gateway = gateway.name,
                     registered_account,
-                    "another account is registered for the gateway; its orders wait until this process is started with the settings of that account"
+                    "another account is registered for the gateway; \
+                     its orders wait until this process is started with the settings of that account"
                 );
             }
         }

@@ -179,16 +179,15 @@ impl Refunder {
     }
 
     fn report(&self, due: &DueRefund, progress: &RefundProgress) {
+        let (order, refund) = (&due.order_id, &due.refund_no);
         match progress {
-            RefundProgress::Succeeded(_) => {
-                tracing::info!(order = %due.order_id, refund = due.refund_no, "a refund has arrived");
-            }
+            RefundProgress::Succeeded(_) => tracing::info!(%order, refund, "a refund has arrived"),
             RefundProgress::NeedsPerson(problem) => {
-                tracing::error!(order = %due.order_id, refund = due.refund_no, problem, "a refund needs an operator");
+                tracing::error!(%order, refund, problem, "a refund needs an operator");
             }
             RefundProgress::Again { problem: Some(problem), wait, .. } => {
                 let retry_in_s = wait.as_secs();
-                tracing::warn!(order = %due.order_id, refund = due.refund_no, problem, retry_in_s, "a refund is delayed");
+                tracing::warn!(%order, refund, problem, retry_in_s, "a refund is delayed");
             }
             RefundProgress::Again { .. } => {}
         }

@@ -141,7 +141,10 @@ impl ParkedRecorder {
             match self.table.add(std::slice::from_ref(&parking)).await {
                 Err(error @ StoreError::Refused(_)) => {
                     self.table.ready().await?;
-                    tracing::error!(%error, "a parked message cannot be stored in the table; it moves to the queue overdue.v1.unreadable");
+                    tracing::error!(
+                        %error,
+                        "a parked message cannot be stored in the table; it moves to the queue overdue.v1.unreadable"
+                    );
                     let published = self.publisher.publish_all(&[message.unreadable()]).await;
                     published.map_err(|error| StoreError::Unavailable(error.to_string()))?;
                 }

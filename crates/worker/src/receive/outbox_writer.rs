@@ -67,7 +67,8 @@ impl OutboxWriter {
                 tracing::warn!(
                     messages = messages.len(),
                     more,
-                    "messages left their lanes early and wait in the outbox: `overdue topology verify` names the policy or binding that causes it"
+                    "messages left their lanes early and wait in the outbox: \
+                     `overdue topology verify` names the policy or binding that causes it"
                 );
             }
         }

@@ -160,7 +160,8 @@ impl<'a> SessionLoop<'a> {
         if let Some(hold_max) = hold_max.filter(|hold_max| *hold_max < self.processor.limits.hold_max) {
             tracing::warn!(
                 hold_max_s = hold_max.as_secs_f64(),
-                "the broker's consumer_timeout is shorter than batches may take while a server is unavailable or slow; they now return to the queue sooner"
+                "the broker's consumer_timeout is shorter than batches may take while a server is unavailable or \
+                 slow; they now return to the queue sooner"
             );
             self.processor.shorten_batches(hold_max);
         }

@@ -98,7 +98,13 @@ impl SharedTimers {
         }
         for (reason, timers) in batch.parked() {
             let (example, detail) = timers[0];
-            tracing::error!(timers = timers.len(), %example, %reason, detail, "timers are parked; an operator must review them");
+            tracing::error!(
+                timers = timers.len(),
+                %example,
+                %reason,
+                detail,
+                "timers are parked; an operator must review them"
+            );
         }
         self.metrics.count_timers(batch.settled.outcomes.values());
         Ok(batch.settled)

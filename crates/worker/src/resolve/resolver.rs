@@ -272,7 +272,12 @@ impl Resolver {
         if let Some(skus) = &closed.without_stock
             && self.warnings.lets_through("without stock").is_some()
         {
-            tracing::warn!(order = %id, skus, "an order was closed, but some of its stock was not returned: the SKU does not exist, or the quantity is null");
+            tracing::warn!(
+                order = %id,
+                skus,
+                "an order was closed, but some of its stock was not returned: the SKU does not exist, \
+                 or the quantity is null"
+            );
         }
     }
 
@@ -282,10 +287,17 @@ impl Resolver {
         for (id, outcome) in &batch.settled.outcomes {
             match outcome {
                 Outcome::LatePayment => {
-                    tracing::info!(order = %id, "a payment arrived after its order had ended; `overdue refunds list` shows its refund");
+                    tracing::info!(
+                        order = %id,
+                        "a payment arrived after its order had ended; `overdue refunds list` shows its refund"
+                    );
                 }
                 Outcome::Retried(why) if self.warnings.lets_through(&why.to_string()).is_some() => {
-                    tracing::warn!(order = %id, %why, "the payment of an order is not clear yet; its gateway is queried again later");
+                    tracing::warn!(
+                        order = %id,
+                        %why,
+                        "the payment of an order is not clear yet; its gateway is queried again later"
+                    );
                 }
                 Outcome::Held(why) => held.entry(why).or_default().push(id),
                 _ => {}
@@ -293,7 +305,13 @@ impl Resolver {
         }
         for (reason, orders) in batch.parked() {
             let (example, detail) = orders[0];
-            tracing::error!(orders = orders.len(), %example, %reason, detail, "orders are parked; an operator must review them");
+            tracing::error!(
+                orders = orders.len(),
+                %example,
+                %reason,
+                detail,
+                "orders are parked; an operator must review them"
+            );
         }
         for (why, orders) in held.into_iter().filter(|(why, _)| self.warnings.lets_through(why).is_some()) {
             let (example, orders) = (orders[0].as_str(), orders.len());

@@ -90,11 +90,6 @@ impl SharedTimers {
         let now = ServerTime::from(OffsetDateTime::now_utc());
         isolator.call(commands, |command| &command.id, now, |part| self.timers.command(part, trace).boxed()).await
     }
-
-    /// Waits until the database can carry out commands.
-    pub(crate) async fn wait_for_commands(&self, retry_until: &RetryUntil) -> Result<(), Interrupted> {
-        retry_until.retry(COMMANDS_PROBLEM, |_| false, || self.timers.ready_for_commands()).await.map(drop)
-    }
 }
 
 impl ReadinessCheck for SharedTimers {

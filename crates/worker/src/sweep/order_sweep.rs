@@ -172,7 +172,11 @@ impl OrderSweep {
         let orders = self.back_off.len();
         self.metrics.sweep_stuck_orders.set(i64::try_from(orders).unwrap_or(i64::MAX));
         if let Some(example) = self.back_off.example() {
-            tracing::warn!(orders, %example, "orders are past their deadline and cannot be settled; `overdue order show` shows the reason");
+            tracing::warn!(
+                orders,
+                %example,
+                "orders are past their deadline and cannot be settled; `overdue order show` shows the reason"
+            );
         }
     }
 }

@@ -82,7 +82,11 @@ impl TimerSweep {
         let timers = self.back_off.len();
         self.timers.metrics.sweep_stuck_timers.set(i64::try_from(timers).unwrap_or(i64::MAX));
         if let Some(example) = self.back_off.example() {
-            tracing::warn!(timers, %example, "timers are past their time and cannot be fired; `overdue timer show` shows the reason");
+            tracing::warn!(
+                timers,
+                %example,
+                "timers are past their time and cannot be fired; `overdue timer show` shows the reason"
+            );
         }
     }
 

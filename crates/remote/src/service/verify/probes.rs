@@ -53,9 +53,9 @@ impl Probes {
     pub(super) async fn create(&self, name: &str, count: usize, due_in_s: i64) -> Result<Vec<Probe>, String> {
         let deadline = text(self.now() + time::Duration::seconds(due_in_s));
         let ids: Vec<String> = (0..count).map(|number| self.id(&format!("{name}-{number}"))).collect();
-        let items: Vec<Value> = (ids.iter())
-            .map(|id| json!({ "id": id, "payment_deadline": deadline, "amount_minor": AMOUNT_MINOR, "currency": CURRENCY }))
-            .collect();
+        let item =
+            |id| json!({ "id": id, "payment_deadline": deadline, "amount_minor": AMOUNT_MINOR, "currency": CURRENCY });
+        let items: Vec<Value> = ids.iter().map(item).collect();
         let mut done = 0;
         for part in items.chunks(self.items_max) {
             let answer = self.post("/probe", &json!({ "items": part })).await?;
@@ -150,8 +150,9 @@ fn items_of(mut answer: Value) -> Result<Vec<Value>, String> {
 
 /// Returns the item that closes an order in its current state.
 pub(super) fn close(probe: &Probe) -> Value {
+    let deadline = probe.payment_deadline.as_str().unwrap_or_default();
     json!({
-        "id": probe.id, "do": "close", "key": format!("payment-timeout:{}:{}", probe.id, probe.payment_deadline.as_str().unwrap_or_default()),
+        "id": probe.id, "do": "close", "key": format!("payment-timeout:{}:{deadline}", probe.id),
         "if": { "status": "pending", "payment_deadline": probe.payment_deadline, "revision": probe.revision },
         "reason": "payment timeout", "actor": "overdue shop verify",
     })
@@ -160,8 +161,8 @@ pub(super) fn close(probe: &Probe) -> Value {
 /// Returns the item that records a payment.
 pub(super) fn pay(probe: &Probe, transaction_id: &str) -> Value {
     json!({
-        "id": probe.id, "do": "pay", "key": format!("payment:{}:{transaction_id}", probe.id), "if": { "status": "pending" },
-        "reason": "paid at the gateway", "actor": "overdue shop verify",
+        "id": probe.id, "do": "pay", "key": format!("payment:{}:{transaction_id}", probe.id),
+        "if": { "status": "pending" }, "reason": "paid at the gateway", "actor": "overdue shop verify",
         "receipt": {
             "gateway": "probe", "trade_no": probe.id, "transaction_id": transaction_id, "paid_at": null,
             "amount_minor": AMOUNT_MINOR, "currency": CURRENCY, "combined": false,
