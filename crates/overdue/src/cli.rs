@@ -2,8 +2,8 @@ use clap::builder::styling::{AnsiColor, Styles};
 use clap::{CommandFactory, Parser, Subcommand};
 
 use crate::commands::{
-    audit, console_password, gateway, healthcheck, late_payments, manual, migrate, openapi, order, parked, prune,
-    publish, refunds, shop, stock, timer, topology, vectors, watch, webhook,
+    audit, console_password, gateway, healthcheck, late_payments, manual, migrate, order, parked, prune, publish,
+    refunds, shop, stock, timer, topology, vectors, watch, webhook,
 };
 use crate::failure::{EXIT_CODES, Failure};
 use crate::settings::{AuthoritySettings, LogSettings};
@@ -16,7 +16,8 @@ const MANUAL: &str = "Manual:
 
 /// Closes unpaid orders when their payment deadline passes, and fires timers.
 #[derive(Debug, Parser)]
-#[command(name = "overdue", version, after_help = format!("{EXIT_CODES}\n\n{MANUAL}"), styles = Styles::styled().header(AnsiColor::Green.on_default()).usage(AnsiColor::Green.on_default()))]
+#[command(name = "overdue", version, after_help = format!("{EXIT_CODES}\n\n{MANUAL}"))]
+#[command(styles = Styles::styled().header(AnsiColor::Green.on_default()).usage(AnsiColor::Green.on_default()))]
 pub(crate) struct Cli {
     #[command(flatten)]
     pub(crate) log: LogSettings,
@@ -109,10 +110,7 @@ impl Command {
             Self::Migrate(args) => migrate::run(&args).await,
             Self::Topology(args) => topology::run(args).await,
             Self::Run(args) => run::run(&args).await,
-            Self::Openapi => {
-                openapi::run();
-                Ok(())
-            }
+            Self::Openapi => manual::print_openapi(),
             Self::Order(args) => order::run(args).await,
             Self::Timer(args) => timer::run(args).await,
             Self::Webhook(args) => webhook::run(args).await,
@@ -129,10 +127,7 @@ impl Command {
             Self::Watch(args) => watch::run(&args).await,
             Self::Vectors(args) => vectors::run(&args),
             Self::Healthcheck(args) => healthcheck::run(&args).await,
-            Self::Completions(args) => {
-                manual::print_completions(&args, Cli::command());
-                Ok(())
-            }
+            Self::Completions(args) => manual::print_completions(&args, Cli::command()),
             Self::Man(args) => manual::write_pages(&args, Cli::command()),
             Self::ConsolePassword => console_password::run(),
             Self::Demo(args) => demo::run(&args).await,

@@ -1,4 +1,4 @@
-//! Protection of other people's orders: a copy of a database, as for tests, must not call the services of the original.
+//! Protection of the original's orders: a copy of a database, as for tests, must not call the services of the original.
 
 use database::Client;
 use store::ServiceKind;
@@ -20,7 +20,8 @@ pub(crate) async fn register_services(
         ServiceKind::OrderService => "order service",
     };
     Err(Failure::settings(format!(
-        "this database is a copy of {owner}, which uses the same {what}: {}. In a copy for tests, configure different ones. If this database has replaced the other one, as after a restore, run `overdue topology claim`",
+        "this database is a copy of {owner}, which uses the same {what}: {}. In a copy for tests, configure different \
+         ones. If this database has replaced the other one, as after a restore, run `overdue topology claim`",
         names.join(", ")
     )))
 }

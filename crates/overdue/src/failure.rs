@@ -1,4 +1,4 @@
-use std::fmt;
+use std::fmt::{self, Display};
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ pub(crate) struct Failure {
     kind: Kind,
     /// True if a server is unavailable for a while, and nothing has to be changed before the next attempt.
     is_outage: bool,
-    error: anyhow::Error,
+    message: String,
 }
 
 /// Exit codes other than 0. `EXIT_CODES` describes them to users.
@@ -48,35 +48,35 @@ pub(crate) const EXIT_CODES: &str = "Exit codes:
  10  any other error";
 
 impl Failure {
-    pub(crate) fn new(kind: Kind, error: impl Into<anyhow::Error>) -> Self {
-        Self { kind, is_outage: false, error: error.into() }
+    pub(crate) fn new(kind: Kind, message: impl Display) -> Self {
+        Self { kind, is_outage: false, message: message.to_string() }
+    }
+
+    pub(crate) fn negative(message: impl Display) -> Self {
+        Self::new(Kind::Negative, message)
+    }
+
+    pub(crate) fn settings(message: impl Display) -> Self {
+        Self::new(Kind::Settings, message)
+    }
+
+    pub(crate) fn other(message: impl Display) -> Self {
+        Self::new(Kind::Other, message)
     }
 
     /// Creates the failure of a server that is unavailable for a while.
-    pub(crate) fn outage(message: String) -> Self {
-        Self::new(Kind::Unreachable, anyhow::Error::msg(message)).with_outage(true)
+    pub(crate) fn outage(message: impl Display) -> Self {
+        Self { is_outage: true, ..Self::new(Kind::Unreachable, message) }
     }
 
     /// Creates the failure of a process that is to stop before it has started.
     pub(crate) fn stopped() -> Self {
-        Self::new(Kind::Unfinished, anyhow::Error::msg("stopped before the start"))
-    }
-
-    fn with_outage(self, is_outage: bool) -> Self {
-        Self { is_outage, ..self }
-    }
-
-    pub(crate) fn negative(message: String) -> Self {
-        Self::new(Kind::Negative, anyhow::Error::msg(message))
-    }
-
-    pub(crate) fn settings(message: String) -> Self {
-        Self::new(Kind::Settings, anyhow::Error::msg(message))
+        Self::new(Kind::Unfinished, "stopped before the start")
     }
 
     /// Adds a line with advice to the message.
     pub(crate) fn with_advice(self, advice: &str) -> Self {
-        Self { error: anyhow::anyhow!("{}\n{advice}", self.error), ..self }
+        Self { message: format!("{self}\n{advice}"), ..self }
     }
 
     /// Returns true if a server cannot be reached, or refused access.
@@ -95,22 +95,21 @@ impl Failure {
     }
 
     /// Prints the error message and returns the exit code.
-    pub(crate) fn report(&self) -> ExitCode {
-        let error = self.to_string();
-        run_within(REPORT_TIMEOUT, move || print_error(&error));
+    pub(crate) fn report(self) -> ExitCode {
+        run_within(REPORT_TIMEOUT, move || print_error(&self.message));
         ExitCode::from(self.kind as u8)
     }
 }
 
-impl fmt::Display for Failure {
+impl Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", self.error)
+        f.write_str(&self.message)
     }
 }
 
 impl From<anyhow::Error> for Failure {
     fn from(error: anyhow::Error) -> Self {
-        Self::new(Kind::Other, error)
+        Self::other(error)
     }
 }
 
@@ -127,8 +126,7 @@ impl From<BrokerError> for Failure {
             | BrokerError::AccessRefused(_) => Kind::Unreachable,
             BrokerError::Protocol(_) => Kind::Other,
         };
-        let is_outage = error.is_outage();
-        Self::new(kind, error).with_outage(is_outage)
+        Self { is_outage: error.is_outage(), ..Self::new(kind, error) }
     }
 }
 
@@ -153,11 +151,12 @@ impl From<PublishError> for Failure {
 
 impl From<SchemaError> for Failure {
     fn from(error: SchemaError) -> Self {
-        let (kind, is_outage) = match &error {
-            SchemaError::Database(error) => (Kind::Unreachable, is_outage(error)),
-            _ => (Kind::Mismatch, false),
-        };
-        Self::new(kind, error).with_outage(is_outage)
+        match &error {
+            SchemaError::Database(cause) => {
+                Self { is_outage: is_outage(cause), ..Self::new(Kind::Unreachable, &error) }
+            }
+            _ => Self::new(Kind::Mismatch, error),
+        }
     }
 }
 
@@ -172,18 +171,17 @@ impl From<OrderError> for Failure {
 
 impl From<SqlError> for Failure {
     fn from(error: SqlError) -> Self {
+        let is_outage = is_outage(&error);
         let Some(refusal) = error.as_database_error() else {
-            return Self::new(Kind::Unreachable, anyhow::anyhow!("database: {error}")).with_outage(is_outage(&error));
+            return Self { is_outage, ..Self::new(Kind::Unreachable, format!("database: {error}")) };
         };
         // sqlx would add the line of PostgreSQL's source code that raised the error.
         let message = refusal.message();
+        let advice = "docs/database-roles.sql lists the rights that each role needs";
         match refusal.code().as_deref() {
-            Some("42501") => {
-                let advice = "docs/database-roles.sql lists the rights that each role needs";
-                Self::new(Kind::Unreachable, anyhow::anyhow!("database: {message}; {advice}"))
-            }
-            Some("OV004" | "OV006" | "OV007") => Self::negative(message.to_owned()),
-            _ => Self::new(Kind::Other, anyhow::anyhow!("database: {message}")).with_outage(is_outage(&error)),
+            Some("42501") => Self::new(Kind::Unreachable, format!("database: {message}; {advice}")),
+            Some("OV004" | "OV006" | "OV007") => Self::negative(message),
+            _ => Self { is_outage, ..Self::other(format!("database: {message}")) },
         }
     }
 }
@@ -198,16 +196,13 @@ fn is_outage(error: &SqlError) -> bool {
 
 impl From<DatabaseError> for Failure {
     fn from(error: DatabaseError) -> Self {
-        let kind = match error {
+        match error {
             DatabaseError::BadUrl(_) | DatabaseError::BadCertificates { .. } | DatabaseError::SharedSessions { .. } => {
-                Kind::Settings
+                Self::settings(error)
             }
-            DatabaseError::Unreachable { .. } | DatabaseError::Refused { .. } | DatabaseError::HiddenRows(_) => {
-                Kind::Unreachable
-            }
-        };
-        let is_outage = matches!(error, DatabaseError::Unreachable { .. });
-        Self::new(kind, error).with_outage(is_outage)
+            DatabaseError::Unreachable { .. } => Self::outage(error),
+            DatabaseError::Refused { .. } | DatabaseError::HiddenRows(_) => Self::new(Kind::Unreachable, error),
+        }
     }
 }
 
@@ -223,10 +218,10 @@ impl From<worker::BulkError> for Failure {
 
 impl From<StoreError> for Failure {
     fn from(error: StoreError) -> Self {
-        if matches!(&error, StoreError::Misconfigured(text) if text == WATCHING) {
-            return Self::negative(WATCHING.to_owned());
+        match error {
+            StoreError::Misconfigured(text) if text == WATCHING => Self::negative(text),
+            StoreError::Unavailable(_) | StoreError::Busy(_) | StoreError::Slow(_) => Self::outage(error),
+            _ => Self::new(Kind::Unreachable, error),
         }
-        let is_outage = matches!(error, StoreError::Unavailable(_) | StoreError::Busy(_) | StoreError::Slow(_));
-        Self::new(Kind::Unreachable, error).with_outage(is_outage)
     }
 }

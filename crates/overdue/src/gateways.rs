@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use database::Client;
 use payment::{Alipay, PaymentGateway, SignedHttp, SignedHttpSettings, VerificationKey, WeChatPay};
-use secrecy::ExposeSecret;
+use secrecy::{ExposeSecret, SecretString};
 use signed::Environment;
 use store::Mode;
 use worker::Gateways;
@@ -44,7 +44,7 @@ pub(crate) fn gateways(settings: &GatewaySettings) -> Result<Gateways, Failure> 
 
 /// Returns the gateways that have settings, for a process in this mode.
 pub(crate) fn gateways_in(mode: Mode, settings: &GatewaySettings) -> Result<Gateways, Failure> {
-    let environment = Environment::system(settings.call_timeout()).map_err(Failure::settings)?;
+    let environment = Environment::system(settings.calls.gateway_call_timeout.0).map_err(Failure::settings)?;
     let present: HashMap<_, _> = accounts(&settings.accounts, &environment)?.into_iter().collect();
     let previous = accounts(&settings.previous.0, &environment)
         .map_err(|failure| Failure::settings(with_previous_names(&failure.to_string())))?;
@@ -52,11 +52,12 @@ pub(crate) fn gateways_in(mode: Mode, settings: &GatewaySettings) -> Result<Gate
         && !present.contains_key(default.as_str())
     {
         return Err(Failure::settings(format!(
-            "--gateway (OVERDUE_GATEWAY) is {}, but the settings of that gateway are not given; see `overdue run --help`",
+            "--gateway (OVERDUE_GATEWAY) is {}, but the settings of that gateway are not given; see `overdue run \
+             --help`",
             default.as_str()
         )));
     }
-    let calls = worker::GatewaySettings { is_watching: mode == Mode::Watching, ..settings.calls()? };
+    let calls = worker::GatewaySettings { is_watching: mode == Mode::Watching, ..settings.calls.worker_settings()? };
     Ok(Gateways::with_previous(present, previous, calls))
 }
 
@@ -91,7 +92,9 @@ pub(crate) async fn agree(
     let unknown = registered.iter().find(|known| known.is_default && !gateways.names().contains(&known.name));
     match unknown {
         Some(known) if takes_any_order => Err(Failure::settings(format!(
-            "orders without a row in `payments` are paid at {} for all processes, but this process has no settings for that gateway, so it could not settle them. Give it those settings, or, for all processes, run `overdue gateway default none`",
+            "orders without a row in `payments` are paid at {} for all processes, but this process has no settings for \
+             that gateway, so it could not settle them. Give it those settings, or, for all processes, run `overdue \
+             gateway default none`",
             known.name
         ))),
         _ => Ok(()),
@@ -102,16 +105,14 @@ pub(crate) async fn agree(
 fn wechat(settings: &WeChatSettings, environment: &Environment) -> Result<Option<WeChatPay>, Failure> {
     let api_v3_key = settings.api_v3_key()?;
     let Some(mchid) = &settings.wechat_mchid else {
-        let half = settings.wechat_appid.is_some()
+        let is_partial = settings.wechat_appid.is_some()
             || settings.wechat_serial_no.is_some()
             || settings.wechat_private_key_file.is_some()
             || api_v3_key.is_some()
             || settings.wechat_public_key_file.is_some()
             || !settings.wechat_certificate_files.is_empty();
-        if half {
-            return Err(Failure::settings("WeChat Pay needs OVERDUE_WECHAT_MCHID as well".to_owned()));
-        }
-        return Ok(None);
+        let needed = "WeChat Pay needs OVERDUE_WECHAT_MCHID as well";
+        return if is_partial { Err(Failure::settings(needed)) } else { Ok(None) };
     };
     for (name, value) in [
         (env::OVERDUE_WECHAT_MCHID, Some(mchid)),
@@ -134,56 +135,49 @@ fn wechat(settings: &WeChatSettings, environment: &Environment) -> Result<Option
         (None, None) => {}
         _ => {
             let advice = "OVERDUE_WECHAT_PUBLIC_KEY_FILE and OVERDUE_WECHAT_PUBLIC_KEY_ID must be set together";
-            return Err(Failure::settings(advice.to_owned()));
+            return Err(Failure::settings(advice));
         }
     }
     let private_key_file =
         settings.wechat_private_key_file.as_ref().ok_or_else(|| missing(env::OVERDUE_WECHAT_PRIVATE_KEY_FILE))?;
-    let private_key_pem = String::from_utf8(read(private_key_file)?)
-        .map_err(|_| Failure::settings(format!("{} is not in PEM form", private_key_file.display())))?;
+    let private_key_pem = read_pem(private_key_file)?;
     let api_v3_key = api_v3_key.ok_or_else(|| missing(env::OVERDUE_WECHAT_API_V3_KEY))?;
     let length = api_v3_key.expose_secret().trim().len();
     if length != 32 {
         return Err(Failure::settings(format!("OVERDUE_WECHAT_API_V3_KEY has {length} bytes, and must have 32 bytes")));
     }
-    let client = WeChatPay::new(
-        payment::WeChatSettings {
-            base_url: service_url(&settings.wechat_base_url, env::OVERDUE_WECHAT_BASE_URL)?,
-            mchid: mchid.clone(),
-            appid: settings.wechat_appid.clone().ok_or_else(|| missing(env::OVERDUE_WECHAT_APPID))?,
-            serial_no: settings.wechat_serial_no.clone().ok_or_else(|| missing(env::OVERDUE_WECHAT_SERIAL_NO))?,
-            private_key_pem: private_key_pem.into(),
-            api_v3_key,
-            keys,
-            min_close_age: settings.wechat_min_close_age.0,
-            refund_language: settings.refund_language(),
-        },
-        environment.clone(),
-    );
-    client.map(Some).map_err(|error| bad(private_key_file, error))
+    let account = payment::WeChatSettings {
+        base_url: service_url(&settings.wechat_base_url, env::OVERDUE_WECHAT_BASE_URL)?,
+        mchid: mchid.clone(),
+        appid: settings.wechat_appid.clone().ok_or_else(|| missing(env::OVERDUE_WECHAT_APPID))?,
+        serial_no: settings.wechat_serial_no.clone().ok_or_else(|| missing(env::OVERDUE_WECHAT_SERIAL_NO))?,
+        private_key_pem,
+        api_v3_key,
+        keys,
+        min_close_age: settings.wechat_min_close_age.0,
+        refund_language: settings.refund_language(),
+    };
+    WeChatPay::new(account, environment.clone()).map(Some).map_err(|error| bad(private_key_file, error))
 }
 
 /// Returns the client of Alipay, or `None` if it has no settings.
 fn alipay(settings: &AlipaySettings, environment: &Environment) -> Result<Option<Alipay>, Failure> {
     let AlipaySettings { alipay_app_id, alipay_private_key_file, alipay_public_key_file, alipay_base_url } = settings;
-    let (app_id, private_key_file, public_key_file) = match (
-        alipay_app_id,
-        alipay_private_key_file,
-        alipay_public_key_file,
-    ) {
+    let given = (alipay_app_id, alipay_private_key_file, alipay_public_key_file);
+    let (app_id, private_key_file, public_key_file) = match given {
         (None, None, None) => return Ok(None),
         (Some(app_id), Some(private), Some(public)) if !is_blank(app_id) => (app_id, private, public),
         _ => {
-            let advice = "Alipay needs OVERDUE_ALIPAY_APP_ID, OVERDUE_ALIPAY_PRIVATE_KEY_FILE and OVERDUE_ALIPAY_PUBLIC_KEY_FILE";
-            return Err(Failure::settings(advice.to_owned()));
+            let advice = "Alipay needs OVERDUE_ALIPAY_APP_ID, OVERDUE_ALIPAY_PRIVATE_KEY_FILE and \
+                          OVERDUE_ALIPAY_PUBLIC_KEY_FILE";
+            return Err(Failure::settings(advice));
         }
     };
-    let private_key_pem = String::from_utf8(read(private_key_file)?)
-        .map_err(|_| Failure::settings(format!("{} is not in PEM form", private_key_file.display())))?;
+    let private_key_pem = read_pem(private_key_file)?;
     let settings = payment::AlipaySettings {
         base_url: service_url(alipay_base_url, env::OVERDUE_ALIPAY_BASE_URL)?,
         app_id: app_id.clone(),
-        private_key_pem: private_key_pem.into(),
+        private_key_pem,
         public_key_pem: read(public_key_file)?,
     };
     let files = format!("{} or {}", private_key_file.display(), public_key_file.display());
@@ -198,6 +192,11 @@ fn is_blank(text: &str) -> bool {
 
 fn read(file: &Path) -> Result<Vec<u8>, Failure> {
     text::read_bytes(file).map_err(|error| Failure::settings(format!("cannot read {}: {error}", file.display())))
+}
+
+fn read_pem(file: &Path) -> Result<SecretString, Failure> {
+    let text = String::from_utf8(read(file)?);
+    text.map(SecretString::from).map_err(|_| Failure::settings(format!("{} is not in PEM form", file.display())))
 }
 
 fn bad(file: &Path, error: payment::BadKey) -> Failure {
@@ -217,7 +216,7 @@ pub(crate) fn signed_http_settings(settings: &HttpGatewaySettings) -> Result<Opt
         (Some(url), Some(secret)) => (url, secret),
         _ => {
             let advice = "a payment service needs both OVERDUE_HTTP_GATEWAY_URL and OVERDUE_HTTP_GATEWAY_SECRET";
-            return Err(Failure::settings(advice.to_owned()));
+            return Err(Failure::settings(advice));
         }
     };
     Ok(Some(SignedHttpSettings {

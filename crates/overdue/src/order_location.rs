@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use database::{Client, Purpose};
+use database::Client;
 use mysql::ShopDatabase;
 use order::LatePayments;
 use remote::{RemoteStore, Shop, ShopService, ShopServiceSettings, ShopTables};
@@ -29,11 +29,10 @@ pub(crate) enum OrderLocation {
 impl OrderLocation {
     pub(crate) fn of(settings: &ShopSettings) -> Result<Self, Failure> {
         if let Some(database) = settings.tables()? {
-            let payments = match database.payment_service().map(str::to_owned) {
-                Some(url) => Some(shop_service(settings, move |settings| settings.payment_service(&url).map(Some))?),
-                None => None,
-            };
-            return Ok(Self::ShopTables(Arc::new(database), payments.flatten()));
+            let service =
+                |url: String| shop_service(settings, move |settings| settings.payment_service(&url).map(Some));
+            let payments = database.payment_service().map(str::to_owned).map_or(Ok(None), service)?;
+            return Ok(Self::ShopTables(Arc::new(database), payments));
         }
         let service = shop_service(settings, ShopSettings::service)?;
         Ok(service.map_or(Self::Database, Self::ShopService))
@@ -82,7 +81,7 @@ impl OrderLocation {
             false => store::order_location_conflict(client, self.registered()).await?,
         };
         if let Some(conflict) = conflict {
-            return Err(Failure::settings(conflict.to_string()));
+            return Err(Failure::settings(conflict));
         }
         match self.shop_address() {
             Some((place, address)) => {
@@ -145,8 +144,7 @@ pub(crate) fn check_late_payments(location: &store::OrderLocation, treatment: La
     match (location, treatment) {
         (store::OrderLocation::ShopTables(_), LatePayments::Accept) => Err(Failure::settings(
             "late payments cannot be accepted for orders in MySQL, because only the shop itself can undo a \
-             close: unset OVERDUE_LATE_PAYMENTS, and see docs/mysql.md#payments"
-                .to_owned(),
+             close: unset OVERDUE_LATE_PAYMENTS, and see docs/mysql.md#payments",
         )),
         _ => Ok(()),
     }
@@ -154,6 +152,6 @@ pub(crate) fn check_late_payments(location: &store::OrderLocation, treatment: La
 
 /// Returns true if processes have registered that the shop has the orders.
 pub(crate) async fn are_remote(database: &DatabaseSettings) -> Result<bool, Failure> {
-    let client = servers::client(database, 1, Purpose::Shop)?;
+    let client = servers::single_client(database)?;
     Ok(store::order_location_conflict(&client, store::OrderLocation::Database).await?.is_some())
 }

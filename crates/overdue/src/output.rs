@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc;
 use std::time::Duration;
 
-use comfy_table::Table;
+use comfy_table::{Row, Table, presets};
 use serde::Serialize;
 use serde_json::json;
 use time::OffsetDateTime;
@@ -41,22 +41,28 @@ pub(crate) fn print_json(value: &impl Serialize) -> Result<(), anyhow::Error> {
     Ok(())
 }
 
-/// Prints a list to standard output as JSON or as a table, or `if_empty` in place of an empty table.
-pub(crate) fn print_list<T: Serialize>(
-    list: &[T],
-    json: bool,
-    if_empty: &str,
-    table: impl FnOnce(&[T]) -> Table,
-) -> Result<(), anyhow::Error> {
-    if json {
-        return print_json(&list);
-    }
-    if list.is_empty() {
-        print(if_empty);
-    } else {
-        print(table(list));
+/// Prints a list to standard output as JSON or as its table, or `if_empty` in place of an empty table.
+pub(crate) fn print_list(list: &[impl Serialize], json: bool, if_empty: &str, table: Table) -> anyhow::Result<()> {
+    match list {
+        _ if json => print_json(&list)?,
+        [] => print(if_empty),
+        _ => print(table),
     }
     Ok(())
+}
+
+/// Returns a table with a line between its rows.
+pub(crate) fn table(header: &[&str], rows: impl IntoIterator<Item: Into<Row>>) -> Table {
+    let mut table = Table::new();
+    table.load_preset(presets::UTF8_HORIZONTAL_ONLY).set_header(header).add_rows(rows);
+    table
+}
+
+/// Returns a table without lines.
+pub(crate) fn plain_table(header: &[&str], rows: impl IntoIterator<Item: Into<Row>>) -> Table {
+    let mut table = table(header, rows);
+    table.load_preset(presets::NOTHING);
+    table
 }
 
 /// Prints a line to standard error.
@@ -93,30 +99,11 @@ pub(crate) fn run_within(limit: Duration, work: impl FnOnce() + Send + 'static) 
     let _ = receiver.recv_timeout(limit);
 }
 
-/// Line on standard error that shows progress. Only terminals get one.
-pub(crate) struct StatusLine {
-    is_visible: bool,
-}
-
-impl StatusLine {
-    pub(crate) fn new() -> Self {
-        Self { is_visible: stderr().is_terminal() }
-    }
-
-    pub(crate) fn is_visible(&self) -> bool {
-        self.is_visible
-    }
-
-    /// Replaces the text of the line.
-    pub(crate) fn show(&self, text: impl Display) {
-        if self.is_visible {
-            // The carriage return goes to the start of the line; the escape sequence erases the rest of a longer text.
-            let _ = write!(stderr(), "\r{text}\x1b[K");
-        }
-    }
-
-    /// Erases the line, so that other output can be printed.
-    pub(crate) fn clear(&self) {
-        self.show("");
+/// Replaces the text of the line on standard error that shows progress. Only terminals have that line. An empty text
+/// erases it, so that other output can be printed.
+pub(crate) fn show_status(text: impl Display) {
+    if stderr().is_terminal() {
+        // The carriage return goes to the start of the line; the escape sequence erases the rest of a longer text.
+        let _ = write!(stderr(), "\r{text}\x1b[K");
     }
 }

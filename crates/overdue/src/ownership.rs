@@ -3,7 +3,7 @@
 
 use broker::{Broker, DatabaseIdentity, Topology, VhostOwner};
 use database::Client;
-use store::{Processes, TablePlace};
+use store::{ProcessRow, Processes, TablePlace};
 
 use crate::failure::{Failure, Kind};
 
@@ -60,16 +60,13 @@ pub(crate) async fn mark(client: &Client, broker: &Broker, topology: &Topology) 
 /// deployment of which this database is a copy: a snapshot of a server has the same identifier, and so the same mark.
 pub(crate) async fn others_consume(client: &Client, broker: &Broker, topology: &Topology) -> bool {
     let consumers = broker::due_consumers(topology, broker).await.unwrap_or(0);
-    consumers > 0
-        && Processes::new(client.clone())
-            .all()
-            .await
-            .is_ok_and(|processes| !processes.iter().any(|process| process.serves("worker")))
+    let has_no_worker = |processes: Vec<ProcessRow>| !processes.iter().any(|process| process.serves("worker"));
+    consumers > 0 && Processes::new(client.clone()).all().await.is_ok_and(has_no_worker)
 }
 
 /// Problem that [`others_consume`] finds, with advice.
-pub(crate) const OTHERS_CONSUME: &str = "the due queues of this virtual host have consumers, and no worker of this database runs. If this database is a copy, stop its \
-     processes, and give it a virtual host of its own";
+pub(crate) const OTHERS_CONSUME: &str = "the due queues of this virtual host have consumers, and no worker of this \
+    database runs. If this database is a copy, stop its processes, and give it a virtual host of its own";
 
 fn judge(places: &[TablePlace], owners: &[VhostOwner]) -> Ownership {
     let found = places.iter().zip(owners).find_map(|(place, owner)| match owner {
@@ -103,9 +100,7 @@ fn place(place: &TablePlace) -> DatabaseIdentity {
 /// Fails if another deployment owns the virtual host. Otherwise returns the owner.
 pub(crate) async fn not_foreign(client: &Client, broker: &Broker) -> Result<Ownership, Failure> {
     match ownership(client, broker).await? {
-        Ownership::Foreign(whose) => {
-            Err(Failure::new(Kind::Mismatch, anyhow::anyhow!("{}", refusal(broker.vhost(), &whose))))
-        }
+        Ownership::Foreign(whose) => Err(Failure::new(Kind::Mismatch, refusal(broker.vhost(), &whose))),
         owner => Ok(owner),
     }
 }
@@ -127,7 +122,9 @@ pub(crate) fn warn(owner: &Ownership, vhost: &str) {
 /// Returns the error for a virtual host that another deployment owns, with advice.
 pub(crate) fn refusal(vhost: &str, whose: &str) -> String {
     format!(
-        "the virtual host {vhost} belongs to {whose}, and two deployments in one would consume each other's messages. Give this one a virtual host of its own. If the database has moved here, as from a backup, run `overdue topology claim`"
+        "the virtual host {vhost} belongs to {whose}, and two deployments in one would consume each other's messages. \
+         Give this one a virtual host of its own. If the database has moved here, as from a backup, run `overdue \
+         topology claim`"
     )
 }
 

@@ -1,7 +1,8 @@
 //! Connections to PostgreSQL and RabbitMQ, made from the settings.
 
 use broker::Broker;
-use database::{Client, DatabaseUrl, PoolSettings, Purpose, SqlxConnection, SqlxPool};
+use database::{Client, Purpose, SqlxConnection, SqlxPool};
+use store::{Mode, WATCHING};
 
 use crate::failure::{Failure, Kind};
 use crate::settings::{BrokerSettings, DatabaseSettings};
@@ -19,6 +20,12 @@ pub(crate) async fn migrated_database(settings: &DatabaseSettings) -> Result<Sql
     Ok(connection)
 }
 
+/// Returns a client with one connection, after a check that the database has the schema of this version.
+pub(crate) async fn migrated_client(settings: &DatabaseSettings) -> Result<Client, Failure> {
+    migrated_database(settings).await?;
+    single_client(settings)
+}
+
 /// Returns a pool of sqlx for a database with the schema of this version. The connection that checked the schema stays
 /// in it.
 pub(crate) async fn migrated_pool(
@@ -34,10 +41,9 @@ pub(crate) async fn migrated_pool(
 
 /// Checks the schema, within a time limit, because sqlx does not notice that a server has vanished.
 async fn check_schema(settings: &DatabaseSettings, connection: &mut SqlxConnection) -> Result<(), Failure> {
-    match tokio::time::timeout(2 * settings.statement_timeout.0, database::check(&mut *connection)).await {
-        Ok(checked) => Ok(checked.map(drop)?),
-        Err(_) => Err(Failure::outage("the database does not respond".to_owned())),
-    }
+    let checked = tokio::time::timeout(2 * settings.statement_timeout.0, database::check(&mut *connection)).await;
+    checked.map_err(|_| Failure::outage("the database does not respond"))??;
+    Ok(())
 }
 
 /// Connects with tokio-postgres first, because it is stricter: sqlx also trusts the system's certificate authorities if
@@ -48,22 +54,17 @@ async fn probe(settings: &DatabaseSettings) -> Result<(), Failure> {
 
 /// Returns a pool of sqlx. It connects when a connection is first needed.
 pub(crate) fn pool(settings: &DatabaseSettings, connections_max: usize, purpose: Purpose) -> Result<SqlxPool, Failure> {
-    pool_at(&settings.url()?, settings, connections_max, purpose)
-}
-
-/// Returns a pool of sqlx for another server with otherwise the same settings.
-pub(crate) fn pool_at(
-    url: &DatabaseUrl,
-    settings: &DatabaseSettings,
-    connections_max: usize,
-    purpose: Purpose,
-) -> Result<SqlxPool, Failure> {
-    Ok(SqlxPool::new(url, &bounds(settings, connections_max, purpose))?)
+    Ok(SqlxPool::new(&settings.url()?, &settings.pool(connections_max, purpose))?)
 }
 
 /// Returns a pool of tokio-postgres. It connects when a connection is first needed.
 pub(crate) fn client(settings: &DatabaseSettings, connections_max: usize, purpose: Purpose) -> Result<Client, Failure> {
-    Ok(Client::new(&settings.url()?, &bounds(settings, connections_max, purpose))?)
+    Ok(Client::new(&settings.url()?, &settings.pool(connections_max, purpose))?)
+}
+
+/// Returns a client with one connection, for commands and checks.
+pub(crate) fn single_client(settings: &DatabaseSettings) -> Result<Client, Failure> {
+    client(settings, 1, Purpose::Shop)
 }
 
 /// Fails if a column of orders, items or stock has a type that statements cannot use. The tables may be the shop's own.
@@ -72,12 +73,16 @@ pub(crate) async fn check_columns(client: &Client) -> Result<(), Failure> {
     if unfit.is_empty() {
         return Ok(());
     }
-    let error = anyhow::anyhow!("{}; docs/own-tables.md lists the required columns", unfit.join("; "));
+    let error = format!("{}; docs/own-tables.md lists the required columns", unfit.join("; "));
     Err(Failure::new(Kind::Mismatch, error))
 }
 
-fn bounds(settings: &DatabaseSettings, connections_max: usize, purpose: Purpose) -> PoolSettings {
-    PoolSettings { connections_max, statement_timeout: settings.statement_timeout.0, purpose }
+/// Fails during a watch, in which Overdue changes no order and no stock.
+pub(crate) async fn refuse_watch(client: &Client) -> Result<(), Failure> {
+    match Mode::of(client).await? {
+        Mode::Watching => Err(Failure::negative(WATCHING)),
+        Mode::Closing => Ok(()),
+    }
 }
 
 /// Returns a broker that answers.
@@ -91,5 +96,6 @@ pub(crate) async fn broker(settings: &BrokerSettings, name: &str) -> Result<Brok
 pub(crate) fn unprobed_broker(settings: &BrokerSettings, name: &str) -> Result<Broker, Failure> {
     let (url, ca_file, name) = (settings.url()?, settings.amqp_ca_file.clone(), format!("overdue {name}"));
     let id_fields = settings.order_id_field.clone().unwrap_or_default();
-    Ok(Broker::new(&broker::BrokerSettings { url, ca_file, name, id_fields })?.with_url_file(settings.url_file()))
+    Ok(Broker::new(&broker::BrokerSettings { url, ca_file, name, id_fields })?
+        .with_url_file(settings.amqp_url_file.clone()))
 }

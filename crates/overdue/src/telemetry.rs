@@ -6,10 +6,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use tracing_appender::non_blocking::{ErrorCounter, NonBlocking, NonBlockingBuilder, WorkerGuard};
-use tracing_subscriber::Layer;
 use tracing_subscriber::filter::Directive;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
+use tracing_subscriber::{EnvFilter, Layer};
 
 use crate::failure::Failure;
 use crate::log_filter::log_filter;
@@ -100,14 +100,11 @@ pub(crate) fn init(settings: &LogSettings, quiet: bool) -> Result<Telemetry, Fai
     // A directive for a module of lapin would take precedence over `lapin=off` below.
     let allowed: Vec<&str> =
         directives.split(',').filter(|directive| !directive.trim_start().starts_with("lapin")).collect();
-    let (mut filter, ignored) = log_filter(&allowed.join(","));
+    let (filter, ignored) = log_filter(&allowed.join(","));
     // lapin logs whole messages with their bodies at WARN, and errors that it also returns to the caller at ERROR. sqlx
     // logs statements. The spans of traces are no log lines.
-    for directive in ["lapin=off", "sqlx=warn", "overdue::trace=off", "opentelemetry=off"] {
-        if let Ok(directive) = directive.parse::<Directive>() {
-            filter = filter.add_directive(directive);
-        }
-    }
+    let quiet_libraries = ["lapin=off", "sqlx=warn", "overdue::trace=off", "opentelemetry=off"];
+    let filter = quiet_libraries.into_iter().flat_map(str::parse::<Directive>).fold(filter, EnvFilter::add_directive);
     let (writer, guard) = NonBlockingBuilder::default()
         .buffered_lines_limit(settings.lines_max)
         .thread_name("log")
@@ -125,39 +122,28 @@ pub(crate) fn init(settings: &LogSettings, quiet: bool) -> Result<Telemetry, Fai
     };
     let registry = tracing_subscriber::registry().with(lines);
     #[cfg(feature = "otel")]
-    {
-        let traces = settings.otlp_endpoint.as_ref().map(provider).transpose()?;
-        let layer = traces.as_ref().map(|traces| {
-            use opentelemetry::trace::TracerProvider;
-            let ours = tracing_subscriber::filter::filter_fn(|metadata| metadata.target() == trace::TARGET);
-            tracing_opentelemetry::layer().with_tracer(traces.tracer("overdue")).with_filter(ours)
-        });
-        registry.with(layer).init();
-        warn_about_ignored(&ignored);
-        Ok(Telemetry { traces })
-    }
-    #[cfg(not(feature = "otel"))]
-    {
-        registry.init();
-        warn_about_ignored(&ignored);
-        if settings.otlp_endpoint.is_some() {
-            let advice =
-                "this build cannot export traces: build it with `--features overdue/otel`, or omit --otlp-endpoint";
-            return Err(Failure::settings(advice.to_owned()));
-        }
-        Ok(Telemetry {})
-    }
-}
-
-fn warn_about_ignored(parts: &[String]) {
-    if !parts.is_empty() {
+    let traces = settings.otlp_endpoint.as_ref().map(provider).transpose()?;
+    #[cfg(feature = "otel")]
+    let registry = registry.with(traces.as_ref().map(|traces| {
+        use opentelemetry::trace::TracerProvider;
+        let ours = tracing_subscriber::filter::filter_fn(|metadata| metadata.target() == trace::TARGET);
+        tracing_opentelemetry::layer().with_tracer(traces.tracer("overdue")).with_filter(ours)
+    }));
+    registry.init();
+    if !ignored.is_empty() {
+        let ignored = ignored.join(",");
         let advice = "use off, error, warn, info, debug or trace, or a filter such as info,overdue_worker=debug";
-        tracing::warn!(
-            ignored = parts.join(","),
-            advice,
-            "a part of the log filter (--log, OVERDUE_LOG) is invalid and ignored"
-        );
+        tracing::warn!(ignored, advice, "a part of the log filter (--log, OVERDUE_LOG) is invalid and ignored");
     }
+    if !cfg!(feature = "otel") && settings.otlp_endpoint.is_some() {
+        let advice =
+            "this build cannot export traces: build it with `--features overdue/otel`, or omit --otlp-endpoint";
+        return Err(Failure::settings(advice));
+    }
+    Ok(Telemetry {
+        #[cfg(feature = "otel")]
+        traces,
+    })
 }
 
 #[cfg(feature = "otel")]

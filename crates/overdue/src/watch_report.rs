@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use database::Purpose;
 use finding::Finding;
 use futures_util::FutureExt as _;
 use store::Mode;
@@ -19,11 +18,11 @@ pub(crate) const ORDERS_LISTED: u32 = 10;
 /// Returns the report about the present or last watch, or `None` if there was none. The findings of `overdue doctor`
 /// count among its obstacles. `within` limits the comparison to the time up to now.
 pub(crate) async fn make(scope: &Scope, within: Option<Duration>, orders_max: u32) -> Result<Option<Report>, Failure> {
-    let client = servers::client(&scope.database, 1, Purpose::Shop)?;
+    let client = servers::single_client(&scope.database)?;
     let Some(period) = store::watch_period(&client).await? else { return Ok(None) };
     let orders = OrderLocation::of(&scope.shop)?;
     if let Some(conflict) = store::order_location_conflict(&client, orders.registered()).await? {
-        return Err(Failure::settings(conflict.to_string()));
+        return Err(Failure::settings(conflict));
     }
     let reader = orders.reader(&client);
     let request = ReportRequest { reader: &reader, tables: orders.tables(), within, orders_max };

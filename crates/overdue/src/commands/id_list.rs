@@ -15,26 +15,11 @@ pub(super) type Entry = (u64, Result<OrderId, String>);
 const DELIMITERS: [u8; 3] = [b',', b';', b'\t'];
 
 /// Usual headers of a column with order IDs, in lower case and without punctuation.
-const HEADERS: [&str; 12] = [
-    "id",
-    "ids",
-    "order",
-    "orders",
-    "orderid",
-    "orderno",
-    "ordernumber",
-    "number",
-    "订单",
-    "订单号",
-    "订单编号",
-    "编号",
-];
+const HEADERS: [&str; 8] = ["id", "ids", "order", "orders", "orderid", "orderno", "ordernumber", "number"];
+const CHINESE_HEADERS: [&str; 4] = ["订单", "订单号", "订单编号", "编号"];
 
 /// Reads one ID per line, and skips empty lines. Calls `warn` if the list looks like a CSV file, because commas and
 /// quotes would become part of the IDs.
-///
-/// # Errors
-/// Fails if the input cannot be read.
 pub(super) fn lines(
     input: impl Read,
     warn: impl FnOnce(String),
@@ -49,20 +34,14 @@ pub(super) fn lines(
     }
     let entry = |(index, line): (usize, std::io::Result<Vec<u8>>)| {
         let number = index as u64 + 1;
-        let line = match line.map_err(unreadable).and_then(|line| utf8(number, line)) {
-            Ok(line) => line,
-            Err(failure) => return Some(Err(failure)),
-        };
+        let line = utf8(number, line.map_err(unreadable)?)?;
         let id = line.trim();
-        (!id.is_empty()).then(|| Ok((number, OrderId::new(id).map_err(|error| error.to_string()))))
+        Ok((!id.is_empty()).then(|| (number, OrderId::new(id).map_err(|error| error.to_string()))))
     };
-    Ok(Cursor::new(start).chain(input).split(b'\n').enumerate().filter_map(entry))
+    Ok(Cursor::new(start).chain(input).split(b'\n').enumerate().map(entry).filter_map(Result::transpose))
 }
 
 /// Reads the IDs in a column of a CSV file, and skips empty fields.
-///
-/// # Errors
-/// Fails if the input cannot be read or has no such column.
 pub(super) fn column(input: impl Read, name: &str) -> Result<impl Iterator<Item = Result<Entry, Failure>>, Failure> {
     let mut input = BufReader::new(text::decoded(input).map_err(unreadable)?);
     let mut header = Vec::new();
@@ -85,15 +64,9 @@ pub(super) fn column(input: impl Read, name: &str) -> Result<impl Iterator<Item 
     let headers: Vec<String> = headers.collect::<Result<_, Failure>>()?;
     let index = index_of(name, &headers)?;
     let entry = move |record: Result<csv::ByteRecord, csv::Error>| {
-        let record = match record {
-            Ok(record) => record,
-            Err(error) => return Some(Err(unreadable(error))),
-        };
+        let record = record.map_err(unreadable)?;
         let line = record.position().map_or(0, csv::Position::line) + lines_behind;
-        let field = match utf8(line, record.get(index).unwrap_or_default().to_vec()) {
-            Ok(field) => field,
-            Err(failure) => return Some(Err(failure)),
-        };
+        let field = utf8(line, record.get(index).unwrap_or_default().to_vec())?;
         let id = without_text_marker(field.trim());
         let checked = match is_rounded(id) {
             true => Err(format!(
@@ -101,9 +74,9 @@ pub(super) fn column(input: impl Read, name: &str) -> Result<impl Iterator<Item 
             )),
             false => OrderId::new(id).map_err(|error| error.to_string()),
         };
-        (!id.is_empty()).then_some(Ok((line, checked)))
+        Ok((!id.is_empty()).then_some((line, checked)))
     };
-    Ok(reader.into_byte_records().filter_map(entry))
+    Ok(reader.into_byte_records().map(entry).filter_map(Result::transpose))
 }
 
 /// Returns the index of the column with this name. An exact match takes precedence over one in another letter case.
@@ -115,16 +88,12 @@ fn index_of(name: &str, headers: &[String]) -> Result<usize, Failure> {
     if found.is_empty() {
         found = indexes(&|header| header.eq_ignore_ascii_case(name.trim()));
     }
-    match found[..] {
-        [index] => Ok(index),
-        [] => {
-            let others = headers.join(", ");
-            Err(Failure::settings(format!("--column: the first line has no column {name:?}, only {others}")))
-        }
-        _ => {
-            Err(Failure::settings(format!("--column: {} columns are called {name:?}; rename all but one", found.len())))
-        }
-    }
+    let problem = match found[..] {
+        [index] => return Ok(index),
+        [] => format!("the first line has no column {name:?}, only {}", headers.join(", ")),
+        _ => format!("{} columns are called {name:?}; rename all but one", found.len()),
+    };
+    Err(Failure::settings(format!("--column: {problem}")))
 }
 
 /// Removes the marker with which spreadsheets keep a long number as text: `="842317"`, or an apostrophe before it.
@@ -151,7 +120,7 @@ fn looks_like_csv(text: &str) -> Option<String> {
     let has_columns =
         delimiters(first) != [0; 3] && lines.next().is_some_and(|second| delimiters(second) == delimiters(first));
     let shown: String = first.chars().take(60).collect();
-    let appearance = if HEADERS.contains(&name.as_str()) {
+    let appearance = if HEADERS.iter().chain(&CHINESE_HEADERS).any(|header| *header == name) {
         "looks like a header"
     } else if is_quoted || has_columns {
         "looks like a line of a CSV file"
@@ -159,7 +128,8 @@ fn looks_like_csv(text: &str) -> Option<String> {
         return None;
     };
     Some(format!(
-        "the first line, {shown:?}, {appearance}, but is read as an order ID; `--column NAME` reads a column of a CSV file"
+        "the first line, {shown:?}, {appearance}, but is read as an order ID; `--column NAME` reads a column of a CSV \
+         file"
     ))
 }
 
@@ -171,7 +141,7 @@ fn utf8(line: u64, text: Vec<u8>) -> Result<String, Failure> {
 }
 
 fn unreadable(error: impl std::fmt::Display) -> Failure {
-    anyhow::anyhow!("cannot read standard input: {error}").into()
+    Failure::other(format!("cannot read standard input: {error}"))
 }
 
 #[cfg(test)]

@@ -1,10 +1,10 @@
 use order::LatePayments;
 use store::{LatePaymentRule, RuleOrigin};
 
-use super::migrated_client::migrated_client;
 use crate::failure::Failure;
 use crate::order_location::check_late_payments;
 use crate::output::print;
+use crate::servers::migrated_client;
 use crate::settings::{DatabaseSettings, HumanDuration, LatePaymentSettings, grace};
 
 #[derive(Debug, clap::Args)]
@@ -20,7 +20,7 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
-    let client = migrated_client(&args.database, 1).await?;
+    let client = migrated_client(&args.database).await?;
     let (before, _) = LatePaymentRule::registered(&client).await?;
     let rule = LatePaymentRule {
         treatment: args.treatment.unwrap_or(before.treatment),

@@ -1,4 +1,4 @@
-//! Man pages and shell completions, made from the definition of the command line.
+//! Descriptions that the program generates: man pages, shell completions, and that of the HTTP API.
 
 use std::path::PathBuf;
 
@@ -28,10 +28,16 @@ pub(crate) fn write_pages(args: &ManArgs, commands: Command) -> Result<(), Failu
 }
 
 /// Prints the script with which a shell completes the commands.
-pub(crate) fn print_completions(args: &CompletionsArgs, mut commands: Command) {
+pub(crate) fn print_completions(args: &CompletionsArgs, mut commands: Command) -> Result<(), Failure> {
     let mut script = Vec::new();
     clap_complete::generate(args.shell, &mut commands, "overdue", &mut script);
     print(String::from_utf8_lossy(&script).trim_end());
+    Ok(())
+}
+
+pub(crate) fn print_openapi() -> Result<(), Failure> {
+    print(api::openapi());
+    Ok(())
 }
 
 #[cfg(test)]

@@ -1,5 +1,3 @@
-use database::Purpose;
-
 use crate::failure::Failure;
 use crate::output::print;
 use crate::servers;
@@ -22,7 +20,7 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     let version = database::migrate(&mut connection).await?;
     print(format_args!("the schema is up to date: version {version}"));
     if args.roles {
-        store::grant_roles(&servers::client(&args.database, 1, Purpose::Shop)?).await?;
+        store::grant_roles(&servers::single_client(&args.database)?).await?;
         print("the rights of the roles are granted");
     }
     Ok(())

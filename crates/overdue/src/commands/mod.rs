@@ -9,8 +9,6 @@ mod id_list;
 pub(crate) mod late_payments;
 pub(crate) mod manual;
 pub(crate) mod migrate;
-mod migrated_client;
-pub(crate) mod openapi;
 pub(crate) mod order;
 pub(crate) mod parked;
 pub(crate) mod prune;

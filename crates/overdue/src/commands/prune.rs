@@ -1,9 +1,9 @@
 use order::Deadline;
-use store::{Mode, PruneReport, Pruning, WATCHING};
+use store::{PruneReport, Pruning};
 
-use super::migrated_client::migrated_client;
 use crate::failure::Failure;
 use crate::output::{escape, print, print_json};
+use crate::servers;
 use crate::settings::{DatabaseSettings, RetentionSettings};
 
 #[derive(Debug, clap::Args)]
@@ -21,11 +21,11 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
-    let missing = || Failure::settings("set --keep-orders (OVERDUE_KEEP_ORDERS), for example to 90days".to_owned());
+    let missing = || Failure::settings("set --keep-orders (OVERDUE_KEEP_ORDERS), for example to 90days");
     let keep = args.retention.keep_orders.ok_or_else(missing)?;
-    let client = migrated_client(&args.database, 1).await?;
-    if !args.dry_run && Mode::of(&client).await? == Mode::Watching {
-        return Err(Failure::negative(WATCHING.to_owned()));
+    let client = servers::migrated_client(&args.database).await?;
+    if !args.dry_run {
+        servers::refuse_watch(&client).await?;
     }
     let mut pruning = Pruning::begin(&client, keep.0, args.dry_run).await?;
     while pruning.next_page().await?.is_some() {}

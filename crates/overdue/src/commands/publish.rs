@@ -1,6 +1,5 @@
 use std::collections::BTreeMap;
 use std::io::stdin;
-use std::time::Duration;
 
 use broker::{OutgoingMessage, Publisher, Topology, wire};
 use order::{Deadline, Hop, Lanes, OrderId, Shard, TimeoutKind};
@@ -8,7 +7,7 @@ use time::OffsetDateTime;
 
 use super::id_list::{self, Entry};
 use crate::failure::Failure;
-use crate::output::{StatusLine, print, print_to_stderr};
+use crate::output::{print, print_to_stderr, show_status};
 use crate::servers;
 use crate::settings::{BrokerSettings, HumanDuration, LaneSettings};
 
@@ -39,36 +38,31 @@ pub(crate) struct Args {
 const CHUNK_ORDERS: usize = 16 * 1024;
 
 pub(crate) async fn run(args: Args) -> Result<(), Failure> {
-    let now = OffsetDateTime::now_utc();
-    let due = match (args.due, args.after) {
-        (Some(due), _) => due,
-        (None, after) => {
-            let after = time::Duration::try_from(after.map_or(Duration::ZERO, |after| after.0)).ok();
-            let instant = after.and_then(|after| now.checked_add(after));
-            Deadline::at(instant.ok_or_else(|| Failure::settings("--after is too long".to_owned()))?)
-        }
-    };
+    let after = time::Duration::try_from(args.after.unwrap_or_default().0).ok();
+    let from_now = after.and_then(|after| OffsetDateTime::now_utc().checked_add(after)).map(Deadline::at);
+    let due = args.due.or(from_now).ok_or_else(|| Failure::settings("--after is too long"))?;
     let lanes = args.lanes.lanes();
     let broker = servers::broker(&args.broker, "publish").await?;
     broker::check_presence(&Topology::new(&lanes), &broker).await?;
     let publisher = Publisher::new(broker, "publish", args.broker.confirm_timeout());
-    let status = StatusLine::new();
-    let mut publication =
-        Publication { publisher, due, lanes, bare: args.bare, status, sent: 0, unconfirmed: Vec::new(), error: None };
-
-    let mut invalid = 0;
+    let mut publication = Publication {
+        publisher,
+        due,
+        lanes,
+        bare: args.bare,
+        sent: 0,
+        invalid: 0,
+        unconfirmed: Vec::new(),
+        error: None,
+    };
     if let Some(name) = &args.column {
-        invalid = publication.publish_list(id_list::column(stdin(), name)?).await?;
+        publication.publish_list(id_list::column(stdin(), name)?).await?;
     } else if args.ids.is_empty() {
-        invalid = publication
-            .publish_list(id_list::lines(stdin(), |why| print_to_stderr(format_args!("warning: {why}")))?)
-            .await?;
+        publication.publish_list(id_list::lines(stdin(), |why| print_to_stderr(format!("warning: {why}")))?).await?;
     } else {
-        for chunk in args.ids.chunks(CHUNK_ORDERS) {
-            publication.publish(chunk).await;
-        }
+        publication.publish_list(args.ids.into_iter().map(|id| Ok((0, Ok(id))))).await?;
     }
-    publication.finish(invalid).await
+    publication.finish().await
 }
 
 struct Publication {
@@ -76,23 +70,23 @@ struct Publication {
     due: Deadline,
     lanes: Lanes,
     bare: bool,
-    status: StatusLine,
     sent: usize,
+    /// Number of lines that are not order IDs.
+    invalid: usize,
     unconfirmed: Vec<OrderId>,
     error: Option<broker::PublishError>,
 }
 
 impl Publication {
-    /// Publishes the valid IDs of a list, prints an error for each invalid one, and returns the number of the latter.
-    async fn publish_list(&mut self, entries: impl Iterator<Item = Result<Entry, Failure>>) -> Result<usize, Failure> {
-        let mut invalid = 0;
+    /// Publishes the valid IDs of a list, and prints an error for each invalid one.
+    async fn publish_list(&mut self, entries: impl Iterator<Item = Result<Entry, Failure>>) -> Result<(), Failure> {
         let mut chunk = Vec::with_capacity(CHUNK_ORDERS);
         for entry in entries {
             match entry? {
                 (_, Ok(id)) => chunk.push(id),
                 (line, Err(error)) => {
-                    invalid += 1;
-                    self.status.clear();
+                    self.invalid += 1;
+                    show_status("");
                     print_to_stderr(format_args!("line {line}: {error}"));
                 }
             }
@@ -102,7 +96,7 @@ impl Publication {
             }
         }
         self.publish(&chunk).await;
-        Ok(invalid)
+        Ok(())
     }
 
     async fn publish(&mut self, ids: &[OrderId]) {
@@ -125,7 +119,7 @@ impl Publication {
                 }
             }
         }
-        self.status.show(format_args!("{} orders published", self.sent));
+        show_status(format_args!("{} orders published", self.sent));
     }
 
     fn message(&self, group: &[OrderId], hop: Hop, shard: Shard) -> OutgoingMessage {
@@ -139,25 +133,19 @@ impl Publication {
     }
 
     /// Prints the result. Unconfirmed IDs go to standard output, so that they can be piped into the command again.
-    async fn finish(self, invalid: usize) -> Result<(), Failure> {
-        self.status.clear();
+    async fn finish(self) -> Result<(), Failure> {
+        show_status("");
         self.publisher.close().await;
         print_to_stderr(format_args!("{} orders published, due {}", self.sent, self.due));
-        for id in &self.unconfirmed {
-            print(id);
+        self.unconfirmed.iter().for_each(print);
+        if let Some(error) = self.error {
+            let advice = "publish the IDs on standard output again (duplicates do no harm)";
+            print_to_stderr(format_args!("{} orders were not confirmed: {advice}", self.unconfirmed.len()));
+            return Err(error.into());
         }
-        match self.error {
-            Some(error) => {
-                print_to_stderr(format_args!(
-                    "{} orders were not confirmed: publish the IDs on standard output again (duplicates do no harm)",
-                    self.unconfirmed.len()
-                ));
-                Err(error.into())
-            }
-            None if invalid > 0 => {
-                Err(Failure::negative(format!("{invalid} lines are not order IDs and were not published")))
-            }
-            None => Ok(()),
+        match self.invalid {
+            0 => Ok(()),
+            invalid => Err(Failure::negative(format!("{invalid} lines are not order IDs and were not published"))),
         }
     }
 }

@@ -1,11 +1,10 @@
 use clap::{Subcommand, ValueEnum};
-use comfy_table::{Table, presets};
 use store::{RefundRecord, Refunds};
 use time::format_description::well_known::Rfc3339;
 
-use super::migrated_client::migrated_client;
 use crate::failure::Failure;
-use crate::output::{escape, print, print_list};
+use crate::output::{escape, print, print_list, table};
+use crate::servers::migrated_client;
 use crate::settings::DatabaseSettings;
 
 #[derive(Debug, Subcommand)]
@@ -47,8 +46,8 @@ pub(crate) enum Args {
     },
 }
 
-#[derive(Debug, Clone, Copy, ValueEnum)]
-#[value(rename_all = "snake_case")]
+#[derive(Debug, Clone, Copy, ValueEnum, strum::IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 pub(crate) enum StateName {
     /// Stored, but not yet accepted by the gateway
     Requested,
@@ -57,15 +56,17 @@ pub(crate) enum StateName {
     /// Paid back to the customer
     Succeeded,
     /// Blocked until an operator decides; the column `problem` has the cause
-    NeedsPerson,
+    #[value(name = "needs_person")]
+    #[strum(serialize = "needs_person")]
+    NeedsOperator,
 }
 
 pub(crate) async fn run(args: Args) -> Result<(), Failure> {
     match args {
         Args::List { database, state, limit, json } => {
-            let refunds = refunds(&database).await?;
-            let refunds = refunds.list(state.map(StateName::as_str), limit.into()).await?;
-            print_list(&refunds, json, "no refunds", table)?;
+            let refunds = refunds(&database).await?.list(state.map(<&str>::from), limit.into()).await?;
+            let header = ["order", "refund", "amount", "state", "since", "payment", "why", "problem"];
+            print_list(&refunds, json, "no refunds", table(&header, refunds.iter().map(row)))?;
         }
         Args::Retry { database, refund_no: None, .. } => match refunds(&database).await?.retry_all().await? {
             0 => print("no refunds are waiting"),
@@ -90,44 +91,23 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
 }
 
 async fn refunds(settings: &DatabaseSettings) -> Result<Refunds, Failure> {
-    Ok(Refunds::new(migrated_client(settings, 1).await?))
+    Ok(Refunds::new(migrated_client(settings).await?))
 }
 
-impl StateName {
-    fn as_str(self) -> &'static str {
-        match self {
-            Self::Requested => "requested",
-            Self::Processing => "processing",
-            Self::Succeeded => "succeeded",
-            Self::NeedsPerson => "needs_person",
-        }
-    }
-}
-
-/// Shortens a transaction ID, which a gateway may make of any length.
-fn shortened(text: &str) -> String {
-    const CHARACTERS_MAX: usize = 64;
-    text.chars().take(CHARACTERS_MAX).collect()
-}
-
-fn table(refunds: &[RefundRecord]) -> Table {
-    let mut table = Table::new();
-    table.load_preset(presets::UTF8_HORIZONTAL_ONLY);
-    table.set_header(["order", "refund", "amount", "state", "since", "payment", "why", "problem"]);
-    for refund in refunds {
-        table.add_row([
-            refund.order_id.clone(),
-            refund.refund_no.clone(),
-            match (refund.amount_minor, &refund.currency) {
-                (Some(minor), Some(currency)) => format!("{minor} {currency}"),
-                _ => "unknown".to_owned(),
-            },
-            refund.state.clone(),
-            refund.created_at.format(&Rfc3339).unwrap_or_default(),
-            format!("{} {}", refund.gateway, escape(&shortened(refund.transaction_id.as_deref().unwrap_or("unknown")))),
-            refund.reason.clone(),
-            escape(refund.problem.as_deref().unwrap_or_default()),
-        ]);
-    }
-    table
+fn row(refund: &RefundRecord) -> [String; 8] {
+    // A gateway may make a transaction ID of any length.
+    let transaction_id = format!("{:.64}", refund.transaction_id.as_deref().unwrap_or("unknown"));
+    [
+        refund.order_id.clone(),
+        refund.refund_no.clone(),
+        match (refund.amount_minor, &refund.currency) {
+            (Some(minor), Some(currency)) => format!("{minor} {currency}"),
+            _ => "unknown".to_owned(),
+        },
+        refund.state.clone(),
+        refund.created_at.format(&Rfc3339).unwrap_or_default(),
+        format!("{} {}", refund.gateway, escape(&transaction_id)),
+        refund.reason.clone(),
+        escape(refund.problem.as_deref().unwrap_or_default()),
+    ]
 }

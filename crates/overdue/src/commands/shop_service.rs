@@ -1,12 +1,11 @@
 use clap::Subcommand;
-use comfy_table::{Table, presets};
 use signed::Environment;
 use signed::conformance::{Check, Verdict};
 use store::{LocationReset, OrderLocation};
 
-use super::migrated_client::migrated_client;
 use crate::failure::Failure;
-use crate::output::{escape, print, print_json};
+use crate::output::{escape, plain_table, print, print_json};
+use crate::servers::migrated_client;
 use crate::settings::{DatabaseSettings, ShopSettings};
 
 #[derive(Debug, Subcommand)]
@@ -40,36 +39,33 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
 }
 
 async fn forget(database: &DatabaseSettings, cancel_pending: bool) -> Result<(), Failure> {
-    match store::reset_order_location(&migrated_client(database, 1).await?, cancel_pending).await? {
+    match store::reset_order_location(&migrated_client(database).await?, cancel_pending).await? {
         LocationReset::Pending(count, OrderLocation::Database) => Err(Failure::negative(format!(
-            "{count} orders in this database are pending: wait until they have ended, because Overdue would query the shop's service for them"
+            "{count} orders in this database are pending: wait until they have ended, because Overdue would query the \
+             shop's service for them"
         ))),
         LocationReset::Pending(count, location) => {
             let place = if location == OrderLocation::ShopService { "service" } else { "database" };
             Err(Failure::negative(format!(
-                "{count} orders of the shop's {place} are pending: wait until they have ended, or use --cancel-pending, which cancels their rows in the database and closes their open payments at the gateways, but changes nothing at the shop"
+                "{count} orders of the shop's {place} are pending: wait until they have ended, or use \
+                 --cancel-pending, which cancels their rows in the database and closes their open payments at the \
+                 gateways, but changes nothing at the shop"
             )))
         }
         LocationReset::Done(cancelled) => {
-            let rows = if cancelled > 0 {
-                format!("; {cancelled} rows about pending orders were cancelled")
-            } else {
-                String::new()
-            };
-            print(format_args!(
-                "the location of orders was reset: the next process that starts registers its own{rows}"
-            ));
+            let reset = "the location of orders was reset: the next process that starts registers its own";
+            match cancelled {
+                0 => print(reset),
+                _ => print(format_args!("{reset}; {cancelled} rows about pending orders were cancelled")),
+            }
             Ok(())
         }
     }
 }
 
 async fn verify(shop: &ShopSettings, json: bool) -> Result<(), Failure> {
-    let Some(settings) = shop.service()? else {
-        return Err(Failure::settings(
-            "this command needs --shop-url (OVERDUE_SHOP_URL) and OVERDUE_SHOP_SECRET".to_owned(),
-        ));
-    };
+    let needed = || Failure::settings("this command needs --shop-url (OVERDUE_SHOP_URL) and OVERDUE_SHOP_SECRET");
+    let settings = shop.service()?.ok_or_else(needed)?;
     let environment = Environment::system(settings.call_timeout).map_err(Failure::settings)?;
     report(&remote::verify(&settings, &environment).await, json)
 }
@@ -79,7 +75,7 @@ pub(super) fn report(checks: &[Check], json: bool) -> Result<(), Failure> {
     if json {
         print_json(&checks)?;
     } else {
-        print(table(checks));
+        print(plain_table(&["check", "rule", "verdict"], checks.iter().map(row)));
     }
     let count = |matches: fn(&Verdict) -> bool| checks.iter().filter(|check| matches(&check.verdict)).count();
     let failed = count(|verdict| matches!(verdict, Verdict::Failed(_)));
@@ -97,17 +93,12 @@ pub(super) fn report(checks: &[Check], json: bool) -> Result<(), Failure> {
     Ok(())
 }
 
-fn table(checks: &[Check]) -> Table {
-    let mut table = Table::new();
-    table.load_preset(presets::NOTHING).set_header(["check", "rule", "verdict"]);
-    for Check { name, rule, verdict } in checks {
-        let verdict = match verdict {
-            Verdict::Passed => "passed".to_owned(),
-            Verdict::Failed(why) => format!("FAILED: {}", escape(why)),
-            Verdict::Skipped(why) => format!("skipped: {}", escape(why)),
-            Verdict::NotOffered(why) => format!("omitted: {}", escape(why)),
-        };
-        table.add_row([name.as_str(), rule, &verdict]);
-    }
-    table
+fn row(Check { name, rule, verdict }: &Check) -> [String; 3] {
+    let verdict = match verdict {
+        Verdict::Passed => "passed".to_owned(),
+        Verdict::Failed(why) => format!("FAILED: {}", escape(why)),
+        Verdict::Skipped(why) => format!("skipped: {}", escape(why)),
+        Verdict::NotOffered(why) => format!("omitted: {}", escape(why)),
+    };
+    [name.clone(), rule.to_string(), verdict]
 }

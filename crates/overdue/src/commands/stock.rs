@@ -1,6 +1,4 @@
 use clap::Subcommand;
-use database::Purpose;
-use store::{Mode, WATCHING};
 
 use crate::failure::Failure;
 use crate::order_location::are_remote;
@@ -26,12 +24,10 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
     let Args::Add { database, sku, quantity } = args;
     let mut connection = servers::migrated_database(&database).await?;
     if are_remote(&database).await? {
-        return Err(Failure::settings("the shop stores the orders and their stock: change the stock there".to_owned()));
+        return Err(Failure::settings("the shop stores the orders and their stock: change the stock there"));
     }
     // The guard of the watch does not stand under a view.
-    if Mode::of(&servers::client(&database, 1, Purpose::Shop)?).await? == Mode::Watching {
-        return Err(Failure::negative(WATCHING.to_owned()));
-    }
+    servers::refuse_watch(&servers::single_client(&database)?).await?;
     let stock = shop::add_stock(&mut connection, &sku, quantity).await?;
     print(format_args!("{sku}: {} available, {} reserved", stock.available, stock.reserved));
     Ok(())

@@ -1,12 +1,11 @@
-use api::{TimerList, TimerView};
+use api::TimerView;
 use clap::{ArgGroup, Subcommand};
-use comfy_table::{Table, presets};
 use order::{BadDeadline, Deadline, TimerId, TimerState, check_subject, check_timer_due};
 use outbox::{TimerDue, TimerFilter};
 use serde_json::value::RawValue;
 
 use crate::failure::Failure;
-use crate::output::{escape, print, print_json, print_list, print_to_stderr};
+use crate::output::{escape, print, print_json, print_list, print_to_stderr, table};
 use crate::servers;
 use crate::settings::{DatabaseSettings, HumanDuration, TimerKinds, duration, timer_kind};
 
@@ -81,7 +80,7 @@ pub(crate) struct Name {
 
 impl Name {
     fn id(&self) -> Result<TimerId, Failure> {
-        TimerId::new(&self.kind, &self.subject).map_err(|error| Failure::settings(error.to_string()))
+        TimerId::new(&self.kind, &self.subject).map_err(Failure::settings)
     }
 }
 
@@ -90,10 +89,7 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
         Args::Arm { database, kinds, name, due_at, after, data } => {
             let id = name.id()?;
             kinds.check(&id)?;
-            let due = match (due_at, after) {
-                (Some(at), _) => TimerDue::At(at),
-                (None, after) => TimerDue::After(after.map_or_else(Default::default, |after| after.0)),
-            };
+            let due = due_at.map_or(TimerDue::After(after.unwrap_or_default().0), TimerDue::At);
             let mut connection = servers::migrated_database(&database).await?;
             outbox::arm_timer(&mut connection, &id, due, data.as_ref().map(|data| data.get())).await?;
             let timer = outbox::timer(&mut connection, &id).await?.ok_or_else(|| unknown(&id))?;
@@ -122,19 +118,19 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
         }
         Args::List { database, subject, kind, state, limit, json } => {
             // A list of all subjects has armed timers only by default, because there may be many that have ended.
-            let is_armed_only = state.is_none() && subject.is_none();
-            let state = if is_armed_only { Some(TimerState::Armed) } else { state };
-            let if_empty = if is_armed_only {
-                "no such timer is armed; use --state or --subject for other states"
-            } else {
-                "no timer matches"
+            let (state, if_empty) = match (state, &subject) {
+                (None, None) => {
+                    (Some(TimerState::Armed), "no such timer is armed; use --state or --subject for other states")
+                }
+                _ => (state, "no timer matches"),
             };
             let filter = TimerFilter { subject, kind, state };
             let mut connection = servers::migrated_database(&database).await?;
             let found = outbox::timers(&mut connection, &filter, limit.saturating_add(1)).await?;
             let is_cut = found.len() > limit;
-            let list = TimerList { timers: found.into_iter().take(limit).map(TimerView::from).collect() };
-            print_list(&list.timers, json, if_empty, table)?;
+            let timers: Vec<TimerView> = found.into_iter().take(limit).map(TimerView::from).collect();
+            let table = table(&["kind", "subject", "state", "due", "revision"], timers.iter().map(row));
+            print_list(&timers, json, if_empty, table)?;
             if is_cut {
                 print_to_stderr(format_args!("more than {limit} timers match; --limit prints more"));
             }
@@ -162,14 +158,8 @@ fn print_lines(timer: &TimerView) {
     print(format_args!("changed   {}", timer.changed_at));
 }
 
-fn table(timers: &[TimerView]) -> Table {
-    let mut table = Table::new();
-    table.load_preset(presets::UTF8_HORIZONTAL_ONLY).set_header(["kind", "subject", "state", "due", "revision"]);
-    for timer in timers {
-        let revision = timer.revision.to_string();
-        table.add_row([&timer.kind, &timer.subject, &timer.state, &timer.due_at, &revision]);
-    }
-    table
+fn row(timer: &TimerView) -> [String; 5] {
+    [&timer.kind, &timer.subject, &timer.state, &timer.due_at, &timer.revision.to_string()].map(String::clone)
 }
 
 fn subject(text: &str) -> Result<String, String> {

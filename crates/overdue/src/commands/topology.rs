@@ -1,7 +1,6 @@
 use broker::Topology;
 use clap::Subcommand;
 
-use super::migrated_client::migrated_client;
 use crate::failure::Failure;
 use crate::output::{print, print_to_stderr};
 use crate::ownership;
@@ -63,7 +62,7 @@ pub(crate) enum Args {
 pub(crate) async fn run(args: Args) -> Result<(), Failure> {
     match args {
         Args::Claim { broker, database } => {
-            let client = migrated_client(&database, 1).await?;
+            let client = servers::migrated_client(&database).await?;
             let broker = servers::broker(&broker, "topology").await?;
             let claimed = ownership::claim(&client, &broker).await?;
             claimed
@@ -79,7 +78,7 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
             let topology = webhooks.topology(&lanes.lanes())?;
             let broker = servers::broker(&broker, "topology").await?;
             // The database may not exist yet. The virtual host gets no mark in that case.
-            let client = if database.is_set() { Some(migrated_client(&database, 1).await) } else { None };
+            let client = if database.is_set() { Some(servers::migrated_client(&database).await) } else { None };
             if let Some(Ok(client)) = &client {
                 ownership::not_foreign(client, &broker).await?;
             }

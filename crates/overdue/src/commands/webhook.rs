@@ -1,11 +1,12 @@
 use clap::Subcommand;
-use comfy_table::{Table, presets};
+use order::Deadline;
 use serde::Serialize;
 use store::{StoppedEndpoint, StoppedEndpoints};
+use webhook::Endpoint;
 
-use super::migrated_client::migrated_client;
 use crate::failure::Failure;
-use crate::output::{escape, print, print_list};
+use crate::output::{escape, print, print_list, table};
+use crate::servers::migrated_client;
 use crate::settings::{DatabaseSettings, WebhookSettings};
 
 #[derive(Debug, Subcommand)]
@@ -56,38 +57,28 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
         Args::List { database, webhooks, json } => {
             let mut stopped = store(&database).await?.all().await?;
             let mut rows: Vec<EndpointRow> = Vec::new();
-            for endpoint in webhooks.endpoints()? {
-                let index = stopped.iter().position(|other| other.name == endpoint.name);
-                let mut url = endpoint.url.clone();
+            for Endpoint { name, mut url, types, .. } in webhooks.endpoints()? {
                 url.set_query(None);
-                rows.push(EndpointRow {
-                    name: endpoint.name,
-                    url: Some(url.to_string()),
-                    types: endpoint.types,
-                    stopped: index.map(|index| stopped.remove(index)),
-                });
+                let stopped = stopped.extract_if(.., |other| other.name == name).next();
+                rows.push(EndpointRow { name, url: Some(url.to_string()), types, stopped });
             }
-            let missing_in_file = |stopped: StoppedEndpoint| EndpointRow {
-                name: stopped.name.clone(),
-                url: None,
-                types: Vec::new(),
-                stopped: Some(stopped),
-            };
-            rows.extend(stopped.into_iter().map(missing_in_file));
-            let if_empty = "no endpoints: define them in the file that --webhooks names";
-            print_list(&rows, json, if_empty, table)?;
+            for stopped in stopped {
+                rows.push(EndpointRow { name: stopped.name.clone(), url: None, types: vec![], stopped: Some(stopped) });
+            }
+            let table = table(&["endpoint", "url", "types", "stopped"], rows.iter().map(cells));
+            print_list(&rows, json, "no endpoints: define them in the file that --webhooks names", table)?;
         }
         Args::Stop { database, webhooks, name, reason } => {
             let endpoints = webhooks.endpoints()?;
-            if !endpoints.is_empty() && !endpoints.iter().any(|endpoint| endpoint.name == name) {
-                let names: Vec<&str> = endpoints.iter().map(|endpoint| endpoint.name.as_str()).collect();
-                let text = format!("the file has no endpoint {name}, only {}", names.join(", "));
-                return Err(Failure::negative(text));
+            let names: Vec<&str> = endpoints.iter().map(|endpoint| endpoint.name.as_str()).collect();
+            if !names.is_empty() && !names.contains(&name.as_str()) {
+                return Err(Failure::negative(format!("the file has no endpoint {name}, only {}", names.join(", "))));
             }
             let by = std::env::var("USER").unwrap_or_else(|_| "operator".to_owned());
             if store(&database).await?.stop(&name, &reason, &by).await? {
                 print(format_args!(
-                    "deliveries to endpoint {name} stop within two seconds; `overdue webhook resume {name}` resumes them"
+                    "deliveries to endpoint {name} stop within two seconds; `overdue webhook resume {name}` resumes \
+                     them"
                 ));
             } else {
                 print(format_args!("endpoint {name} is already stopped"));
@@ -104,23 +95,13 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
 }
 
 async fn store(settings: &DatabaseSettings) -> Result<StoppedEndpoints, Failure> {
-    Ok(StoppedEndpoints::new(migrated_client(settings, 1).await?))
+    Ok(StoppedEndpoints::new(migrated_client(settings).await?))
 }
 
-fn table(endpoints: &[EndpointRow]) -> Table {
-    let mut table = Table::new();
-    table.load_preset(presets::UTF8_HORIZONTAL_ONLY).set_header(["endpoint", "url", "types", "stopped"]);
-    for EndpointRow { name, url, types, stopped } in endpoints {
-        let stopped = stopped.as_ref().map_or(String::new(), |stopped| {
-            format!(
-                "{} by {}: {}",
-                order::Deadline::at(stopped.stopped_at),
-                escape(&stopped.stopped_by),
-                escape(&stopped.reason)
-            )
-        });
-        let url = url.as_deref().unwrap_or("(not in this file)");
-        table.add_row([name.as_str(), url, &types.join(" "), &stopped]);
-    }
-    table
+fn cells(EndpointRow { name, url, types, stopped }: &EndpointRow) -> [String; 4] {
+    let stopped = stopped.as_ref().map(|StoppedEndpoint { stopped_at, stopped_by, reason, .. }| {
+        format!("{} by {}: {}", Deadline::at(*stopped_at), escape(stopped_by), escape(reason))
+    });
+    let url = url.as_deref().unwrap_or("(not in this file)");
+    [name.clone(), url.to_owned(), types.join(" "), stopped.unwrap_or_default()]
 }

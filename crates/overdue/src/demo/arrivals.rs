@@ -32,7 +32,7 @@ impl Arrivals {
     }
 
     /// Returns true if another customer arrives after `so_far` customers and this opening time.
-    pub(super) fn go_on(self, so_far: u32, open_for: Duration) -> bool {
+    pub(super) fn has_next(self, so_far: u32, open_for: Duration) -> bool {
         so_far < self.orders_max() && (self.orders.is_some() || open_for < OPEN_FOR)
     }
 
@@ -65,15 +65,15 @@ mod tests {
     #[test]
     fn the_requested_number_of_customers_arrives() {
         let arrivals = Arrivals::of(Some(60));
-        assert!(arrivals.go_on(59, Duration::from_secs(3600)), "also on a slow machine");
-        assert!(!arrivals.go_on(60, Duration::ZERO));
+        assert!(arrivals.has_next(59, Duration::from_secs(3600)), "also on a slow machine");
+        assert!(!arrivals.has_next(60, Duration::ZERO));
     }
 
     #[test]
     fn the_shop_closes_after_half_a_minute_if_no_number_is_requested() {
         let arrivals = Arrivals::of(None);
-        assert!(arrivals.go_on(2999, OPEN_FOR / 2));
-        assert!(!arrivals.go_on(100, OPEN_FOR));
-        assert!(!arrivals.go_on(3000, OPEN_FOR / 2));
+        assert!(arrivals.has_next(2999, OPEN_FOR / 2));
+        assert!(!arrivals.has_next(100, OPEN_FOR));
+        assert!(!arrivals.has_next(3000, OPEN_FOR / 2));
     }
 }

@@ -1,5 +1,6 @@
 //! Deterministic mix of customers and payment timeouts.
 
+use std::iter::repeat_n;
 use std::time::Duration;
 
 use order::Lane;
@@ -48,7 +49,7 @@ impl Behaviour {
 
 /// Payment timeouts in seconds, each with its number of orders in 20. They are mixed because the demo shows that a
 /// short timeout does not wait for a long one.
-const TIMEOUTS_S: [(u64, u32); 3] = [(5, 14), (2, 3), (9, 3)];
+const TIMEOUTS_S: [(u64, usize); 3] = [(5, 14), (2, 3), (9, 3)];
 
 /// Minimum payment timeout of customers who pay or cancel, so that they are on time even if the machine is busy for a
 /// moment.
@@ -63,13 +64,8 @@ pub(super) fn timeouts() -> Vec<Lane> {
 }
 
 pub(super) fn timeout_s(number: u32, behaviour: Behaviour) -> u64 {
-    let mut position = number * 7 % 20;
-    let entry = TIMEOUTS_S.iter().find(|(_, share)| {
-        let is_in_share = position < *share;
-        position = position.saturating_sub(*share);
-        is_in_share
-    });
-    let seconds = entry.map_or(TIMEOUTS_S[0].0, |(seconds, _)| *seconds);
+    let mut one_per_order = TIMEOUTS_S.iter().flat_map(|&(seconds, orders)| repeat_n(seconds, orders));
+    let seconds = one_per_order.nth(number as usize * 7 % 20).unwrap_or_default();
     if behaviour.acts() { seconds.max(TIMEOUT_OF_ACTING_MIN_S) } else { seconds }
 }
 

@@ -4,8 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use broker::Broker;
-use database::Purpose;
-use store::{Audit, LatePaymentRule};
+use store::Audit;
 use tokio_util::sync::CancellationToken;
 
 use super::args::Args;
@@ -16,8 +15,8 @@ use crate::failure::Failure;
 use crate::output::print;
 use crate::run::{REPORT_EVERY, Roles, SHUTDOWN_TIMEOUT, watch_signals};
 use crate::settings::{
-    DatabaseSettings, HttpSettings, LaneSettings, LatePaymentSettings, ModeSettings, RetentionSettings, Role,
-    RoleSettings, ShopSettings, TimerSettings, WebhookSettings,
+    DatabaseSettings, HttpSettings, LaneSettings, ModeSettings, Role, RoleSettings, ShopSettings, WebhookSettings,
+    defaults,
 };
 use crate::{ownership, servers};
 
@@ -57,7 +56,7 @@ impl Deployment {
         let topology = webhooks.topology(&lane_settings.lanes())?;
         broker::declare(&topology, server).await?;
         // Without a mark, for example because PostgreSQL does not report its identity, the roles warn.
-        drop(ownership::mark(&servers::client(&args.database, 1, Purpose::Shop)?, server, &topology).await);
+        drop(ownership::mark(&servers::single_client(&args.database)?, server, &topology).await);
         let (tuning, gateways, reminders) = gateway.settings()?;
         let settings = RoleSettings {
             database: args.database.clone(),
@@ -67,9 +66,9 @@ impl Deployment {
             gateways,
             shop,
             reminders,
-            late_payments: LatePaymentSettings::of(LatePaymentRule::default()),
-            retention: RetentionSettings::default(),
-            timers: TimerSettings::default(),
+            late_payments: defaults()?,
+            retention: defaults()?,
+            timers: defaults()?,
             webhooks,
         };
         let http = HttpSettings::preferring(CONSOLE, args.management.clone());
@@ -106,5 +105,5 @@ impl Deployment {
 
 /// Checks the rules of Overdue's database.
 pub(super) async fn audit(database: &DatabaseSettings) -> Result<Audit, Failure> {
-    Ok(store::audit(&servers::client(database, 1, Purpose::Shop)?, GRACE).await?)
+    Ok(store::audit(&servers::single_client(database)?, GRACE).await?)
 }

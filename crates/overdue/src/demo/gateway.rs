@@ -1,5 +1,6 @@
 //! Simulator of WeChat Pay, of Alipay, and of the shop's own service that receives webhooks. All run in this process.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use clap::Parser;
@@ -30,13 +31,13 @@ pub(super) struct Needs {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct LedgerCounts {
     /// Paid trades that were not refunded.
-    pub(super) paid: u64,
+    pub(super) paid: i64,
     /// Trades that were refunded.
-    pub(super) refunded: u64,
+    pub(super) refunded: i64,
     /// Trades that can still be paid.
-    pub(super) open: u64,
+    pub(super) open: i64,
     /// Refunds with different numbers.
-    pub(super) refunds: u64,
+    pub(super) refunds: i64,
 }
 
 /// Parser for settings of roles without a command.
@@ -76,20 +77,18 @@ impl DemoGateway {
             let flag = name.trim_start_matches(env::PREFIX).to_lowercase().replace('_', "-");
             arguments.extend([format!("--{flag}"), value]);
         }
-        let parsed = Standalone::try_parse_from(arguments).map_err(|error| Failure::settings(error.to_string()))?;
+        let parsed = Standalone::try_parse_from(arguments).map_err(Failure::settings)?;
         Ok((parsed.tuning, parsed.gateways, parsed.reminders))
     }
 
     /// Writes a file of webhook endpoints with the shop's own service, and returns its path.
     pub(super) fn endpoints(&self) -> Result<PathBuf, Failure> {
-        self.file(
-            "endpoints.toml",
-            &format!(
-                "[[endpoint]]\nname = \"demo\"\nurl = \"{}/hooks\"\ntypes = [\"{}\"]\nkeys = [\"{HOOKS_KEY}\"]\nallow_private = true\n",
-                self.simulator.url(),
-                self.needs.event
-            ),
-        )
+        let (url, event) = (self.simulator.url(), self.needs.event);
+        let text = format!(
+            "[[endpoint]]\nname = 'demo'\nurl = '{url}/hooks'\ntypes = ['{event}']\nkeys = ['{HOOKS_KEY}']\n\
+             allow_private = true\n"
+        );
+        self.file("endpoints.toml", &text)
     }
 
     /// Writes a file that is deleted with those of the gateways, and returns its path.
@@ -104,15 +103,20 @@ impl DemoGateway {
         self.simulator.ledger()
     }
 
+    /// Returns the states of the trades, by their numbers.
+    pub(super) fn trade_states(&self) -> BTreeMap<String, State> {
+        self.ledger().trades().into_iter().map(|(number, trade)| (number, trade.state)).collect()
+    }
+
     /// Counts the trades and refunds.
     pub(super) fn counts(&self) -> LedgerCounts {
-        let (trades, refunds) = (self.ledger().trades(), self.ledger().refunds());
-        let count = |state| trades.values().filter(|trade| trade.state == state).count() as u64;
+        let (trades, refunds) = (self.ledger().trades(), self.ledger().refunds().len() as i64);
+        let count = |state| trades.values().filter(|trade| trade.state == state).count() as i64;
         LedgerCounts {
             paid: count(State::Paid),
             refunded: count(State::Refunded),
             open: count(State::NotPaid),
-            refunds: refunds.len() as u64,
+            refunds,
         }
     }
 

@@ -25,8 +25,5 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
         None | Some(KnownShop::Mall) => mall::play(args).await?,
     };
     report.lines.iter().for_each(print);
-    match report.faults {
-        faults if faults.is_empty() => Ok(()),
-        faults => Err(Failure::negative(faults.join("; "))),
-    }
+    if report.faults.is_empty() { Ok(()) } else { Err(Failure::negative(report.faults.join("; "))) }
 }

@@ -1,37 +1,27 @@
+use std::convert::Infallible;
+use std::io::{IsTerminal, stderr};
 use std::time::{Duration, Instant};
 
 use shop::Counts;
 
-use crate::output::{StatusLine, print};
-
-/// Output of the progress of the demo. A terminal shows one line that changes; a file gets a new line every few
-/// seconds.
-pub(super) struct ProgressLine {
-    status: StatusLine,
-    printed_at: Instant,
-}
+use crate::failure::Failure;
+use crate::output::{print, show_status};
 
 /// Time between two lines if the output is not a terminal.
 const LINE_EVERY: Duration = Duration::from_secs(5);
 
-impl ProgressLine {
-    pub(super) fn new() -> Self {
-        Self { status: StatusLine::new(), printed_at: Instant::now() }
-    }
-
-    pub(super) fn show(&mut self, counts: Counts) {
-        let line = line(counts);
-        if self.status.is_visible() {
-            self.status.show(line);
-        } else if self.printed_at.elapsed() >= LINE_EVERY {
+/// Shows the progress of the demo until it is dropped. A terminal shows one line that changes; a file gets a new line
+/// every few seconds.
+pub(super) async fn show_progress(counts: impl AsyncFn() -> Result<Counts, Failure>) -> Result<Infallible, Failure> {
+    let mut printed_at = Instant::now();
+    loop {
+        let line = line(counts().await?);
+        show_status(&line);
+        if !stderr().is_terminal() && printed_at.elapsed() >= LINE_EVERY {
             print(line);
-            self.printed_at = Instant::now();
+            printed_at = Instant::now();
         }
-    }
-
-    /// Erases the line, so that other output can be printed.
-    pub(super) fn clear(&self) {
-        self.status.clear();
+        tokio::time::sleep(Duration::from_millis(500)).await;
     }
 }
 

@@ -59,10 +59,6 @@ fn broken(audit: &Audit) -> impl Iterator<Item = &Check> {
     audit.checks.iter().filter(|check| check.violations > 0)
 }
 
-pub(super) fn signed(count: u64) -> i64 {
-    i64::try_from(count).unwrap_or(i64::MAX)
-}
-
 #[cfg(test)]
 pub(super) mod tests {
     /// Word of the sentence about a fault, and a change that causes the fault.

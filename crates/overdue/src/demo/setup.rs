@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use broker::Broker;
-use database::Purpose;
+use database::Client;
 use store::{HEARTBEAT_EVERY, Mode, ProcessRow, Processes};
 
+use super::args::Args;
 use crate::failure::Failure;
 use crate::output::print;
 use crate::servers;
-use crate::settings::{BrokerSettings, DatabaseSettings};
 
 /// Regular expression for the IDs of the orders of all demos in Overdue's tables.
 const ORDERS: &str = "^demo-[0-9a-f]{12}-[0-9]+$";
@@ -34,36 +34,30 @@ The demo needs a virtual host of RabbitMQ on this machine:
   export OVERDUE_AMQP_URL='amqp://overdue:PASSWORD@127.0.0.1:5672/overdue'";
 
 /// Checks that both servers run on this machine and that no other process works there, and migrates the database.
-/// `anywhere` allows servers on other machines.
-pub(super) async fn check(
-    database_settings: &DatabaseSettings,
-    broker_settings: &BrokerSettings,
-    anywhere: bool,
-) -> Result<Broker, Failure> {
+pub(super) async fn check(args: &Args) -> Result<Broker, Failure> {
     let advise_database = |failure: Failure| failure.with_advice(DATABASE_ADVICE);
     let advise_broker = |failure: Failure| failure.with_advice(BROKER_ADVICE);
-    let address = database_settings.url().map_err(advise_database)?;
-    let broker = servers::unprobed_broker(broker_settings, "demo").map_err(advise_broker)?;
-    if !anywhere {
-        refuse_other_machine(address.is_local(), &address.address())?;
-        refuse_other_machine(broker.is_local(), broker.address())?;
-    }
-    let mut database = servers::database(database_settings).await.map_err(advise_database)?;
+    let address = args.database.url().map_err(advise_database)?;
+    let broker = servers::unprobed_broker(&args.broker, "demo").map_err(advise_broker)?;
+    refuse_other_machine(args, address.is_local(), &address.address())?;
+    refuse_other_machine(args, broker.is_local(), broker.address())?;
+    let mut database = servers::database(&args.database).await.map_err(advise_database)?;
     broker.probe().await.map_err(Failure::from).map_err(advise_broker)?;
     database::migrate(&mut database).await?;
     // Dropping the connection releases the lock of the migration.
     drop(database);
-    refuse_other_processes(database_settings).await?;
-    refuse_watch(database_settings).await?;
+    let client = servers::single_client(&args.database)?;
+    refuse_other_processes(&client).await?;
+    refuse_watch(&client).await?;
     // A demo that was killed leaves orders behind, whose gateways do not exist.
-    shop::write_off_trades(&mut *servers::database(database_settings).await?, ORDERS).await?;
+    shop::write_off_trades(&mut *servers::database(&args.database).await?, ORDERS).await?;
     Ok(broker)
 }
 
 /// Fails for a server on another machine, because the demo must not write thousands of orders into a production
 /// database by mistake.
-pub(super) fn refuse_other_machine(is_local: bool, address: &str) -> Result<(), Failure> {
-    match is_local {
+pub(super) fn refuse_other_machine(args: &Args, is_local: bool, address: &str) -> Result<(), Failure> {
+    match is_local || args.anywhere {
         true => Ok(()),
         false => Err(Failure::settings(format!(
             "{address} is not on this machine, and the demo writes thousands of orders there: confirm with --anywhere"
@@ -72,18 +66,17 @@ pub(super) fn refuse_other_machine(is_local: bool, address: &str) -> Result<(), 
 }
 
 /// Fails if this database watches the orders of a shop, because the demo would end the watch and close them.
-async fn refuse_watch(settings: &DatabaseSettings) -> Result<(), Failure> {
-    let client = servers::client(settings, 1, Purpose::Shop)?;
-    if Mode::of(&client).await? == Mode::Closing || store::registered_order_location(&client).await?.is_none() {
+async fn refuse_watch(client: &Client) -> Result<(), Failure> {
+    if Mode::of(client).await? == Mode::Closing || store::registered_order_location(client).await?.is_none() {
         return Ok(());
     }
     let advice = "Overdue watches a shop on this database: use a separate database and virtual host for the demo";
-    Err(Failure::settings(advice.to_owned()))
+    Err(Failure::settings(advice))
 }
 
 /// Fails if other processes settle the orders of this database.
-async fn refuse_other_processes(settings: &DatabaseSettings) -> Result<(), Failure> {
-    let processes = Processes::new(servers::client(settings, 1, Purpose::Shop)?);
+async fn refuse_other_processes(client: &Client) -> Result<(), Failure> {
+    let processes = Processes::new(client.clone());
     let settling = async || -> Result<Vec<ProcessRow>, Failure> {
         let settles = |process: &ProcessRow| SETTLING.iter().any(|role| process.serves(role));
         Ok(processes.all().await?.into_iter().filter(settles).collect())
@@ -98,14 +91,10 @@ async fn refuse_other_processes(settings: &DatabaseSettings) -> Result<(), Failu
     let is_alive = |process: &ProcessRow| {
         !before.iter().any(|earlier| earlier.heartbeat.id == process.heartbeat.id && earlier.seen_at == process.seen_at)
     };
-    match settling().await?.into_iter().find(is_alive) {
-        None => Ok(()),
-        Some(process) => Err(Failure::settings(format!(
-            "process {} on {} runs the roles {} on this database, and would settle the demo's orders without its payment gateways: stop it (`kill {}`), or use a separate database and virtual host for the demo",
-            process.heartbeat.pid,
-            process.heartbeat.host,
-            process.heartbeat.roles.join(", "),
-            process.heartbeat.pid
-        ))),
-    }
+    let Some(process) = settling().await?.into_iter().find(is_alive) else { return Ok(()) };
+    let (pid, host, roles) = (process.heartbeat.pid, process.heartbeat.host, process.heartbeat.roles.join(", "));
+    Err(Failure::settings(format!(
+        "process {pid} on {host} runs the roles {roles} on this database, and would settle the demo's orders without \
+         its payment gateways: stop it (`kill {pid}`), or use a separate database and virtual host for the demo"
+    )))
 }

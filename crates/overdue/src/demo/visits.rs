@@ -1,7 +1,6 @@
 //! Visits of customers to a shop, from the first order until all are settled.
 
-use std::convert::Infallible;
-use std::ops::Add;
+use std::cell::RefCell;
 use std::time::{Duration, Instant};
 
 use futures_util::future::BoxFuture;
@@ -10,8 +9,9 @@ use tokio::task::{JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
 
 use super::arrivals::{Arrivals, LINES};
-use super::progress_line::ProgressLine;
+use super::progress_line::show_progress;
 use crate::failure::Failure;
+use crate::output::show_status;
 
 /// Maximum time for the last orders to settle after the last customer's visit.
 const SETTLED_WITHIN: Duration = Duration::from_secs(60);
@@ -59,20 +59,6 @@ pub(super) struct VisitCounts {
     pub(super) too_late: u32,
 }
 
-impl Add for VisitCounts {
-    type Output = Self;
-
-    fn add(self, other: Self) -> Self {
-        Self {
-            paid_in_shop: self.paid_in_shop + other.paid_in_shop,
-            paid_after_reminder: self.paid_after_reminder + other.paid_after_reminder,
-            paid_late: self.paid_late + other.paid_late,
-            cancelled: self.cancelled + other.cancelled,
-            too_late: self.too_late + other.too_late,
-        }
-    }
-}
-
 impl VisitCounts {
     fn count(&mut self, visit: VisitOutcome) {
         match visit {
@@ -96,35 +82,19 @@ pub(super) async fn serve(
     arrivals: Arrivals,
     closing: &CancellationToken,
 ) -> Result<VisitCounts, Failure> {
-    let mut progress = ProgressLine::new();
-    let visits = tokio::select! {
-        visits = serve_customers(shop, arrivals, closing) => visits?,
-        Err(failure) = show_progress(shop, &mut progress) => return Err(failure),
+    let visits = RefCell::default();
+    let served = async {
+        let line = |number| serve_line(shop, arrivals, number, closing, &visits);
+        tokio::try_join!(line(0), line(1))?;
+        let visits = visits.take();
+        tokio::time::timeout(SETTLED_WITHIN, wait_until_settled(shop, &visits)).await.unwrap_or(Ok(()))?;
+        show_status("");
+        Ok(visits)
     };
     tokio::select! {
-        settled = wait_until_settled(shop, &visits) => settled?,
-        Err(failure) = show_progress(shop, &mut progress) => return Err(failure),
-        () = tokio::time::sleep(SETTLED_WITHIN) => {}
+        visits = served => visits,
+        Err(failure) = show_progress(async || shop.counts().await) => Err(failure),
     }
-    progress.clear();
-    Ok(visits)
-}
-
-async fn show_progress(shop: &impl DemoShop, progress: &mut ProgressLine) -> Result<Infallible, Failure> {
-    loop {
-        progress.show(shop.counts().await?);
-        tokio::time::sleep(Duration::from_millis(500)).await;
-    }
-}
-
-async fn serve_customers(
-    shop: &impl DemoShop,
-    arrivals: Arrivals,
-    closing: &CancellationToken,
-) -> Result<VisitCounts, Failure> {
-    let line = |number| serve_line(shop, arrivals, number, closing);
-    let (first, second) = tokio::try_join!(line(0), line(1))?;
-    Ok(first + second)
 }
 
 /// Serves one of the two lines in which customers wait to order. Payments and cancellations need no line.
@@ -133,25 +103,25 @@ async fn serve_line(
     arrivals: Arrivals,
     line: u32,
     closing: &CancellationToken,
-) -> Result<VisitCounts, Failure> {
+    visits: &RefCell<VisitCounts>,
+) -> Result<(), Failure> {
     let (opened, mut number) = (Instant::now(), line);
-    let mut visits = VisitCounts::default();
     let mut customers = JoinSet::new();
-    while arrivals.go_on(number, opened.elapsed()) && !closing.is_cancelled() {
+    while arrivals.has_next(number, opened.elapsed()) && !closing.is_cancelled() {
         let started = Instant::now();
         let visit = shop.place_order(number).await?;
         let took = started.elapsed();
         customers.spawn(visit);
         while let Some(visit) = customers.try_join_next() {
-            visits.count(outcome(visit)?);
+            visits.borrow_mut().count(outcome(visit)?);
         }
         tokio::time::sleep(Arrivals::wait_after(took)).await;
         number += LINES;
     }
     while let Some(visit) = customers.join_next().await {
-        visits.count(outcome(visit)?);
+        visits.borrow_mut().count(outcome(visit)?);
     }
-    Ok(visits)
+    Ok(())
 }
 
 async fn wait_until_settled(shop: &impl DemoShop, visits: &VisitCounts) -> Result<(), Failure> {

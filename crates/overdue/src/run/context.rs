@@ -1,8 +1,7 @@
 use std::sync::Arc;
 
 use broker::{Broker, BrokerRole, Topology};
-use console::Access;
-use database::{Client, SqlxPool};
+use database::Client;
 use order::Lanes;
 use store::{Mode, OrderStore};
 use tokio_util::sync::CancellationToken;
@@ -11,16 +10,14 @@ use webhook::Endpoint;
 use worker::Gateways;
 
 use super::port::Port;
-use super::requirements::{BrokerRequirements, DatabaseRequirements, check_servers, settles};
 use super::samples::Samples;
-use super::server_wait::respond_during;
 use crate::failure::Failure;
 use crate::gateways::gateways_in;
 use crate::order_location::{OrderLocation, check_late_payments};
 use crate::servers;
-use crate::settings::{HttpSettings, LaneSettings, Role, RoleSettings, WebhookSettings, topology};
+use crate::settings::{HttpSettings, LaneSettings, Role, RoleSettings, topology};
 
-/// Everything that the roles of a process are started with: settings that fit each other, and a database that answers.
+/// Everything that the roles of a process are started with, made from settings that fit each other.
 pub(super) struct Context<'a> {
     /// The roles of this process, in the order in which they start.
     pub(super) roles: Vec<Role>,
@@ -32,86 +29,49 @@ pub(super) struct Context<'a> {
     /// Location of the orders.
     pub(super) orders: OrderLocation,
     pub(super) endpoints: Vec<Endpoint>,
-    pub(super) relay_pool: SqlxPool,
     /// `None` if no role needs RabbitMQ.
     pub(super) broker: Option<Broker>,
-    /// Requirements for a broker that is unavailable. The roles that need it begin when they are met.
-    pub(super) unchecked_broker: Option<BrokerRequirements>,
     /// Cancelled once the broker meets the requirements, or if there are none.
     pub(super) is_broker_checked: CancellationToken,
-    /// Broker that the console shows. It need not answer. `None` if the console has none to show.
-    pub(super) console_broker: Option<Broker>,
     /// The queues and exchanges that the roles use.
     pub(super) topology: Topology,
     pub(super) samples: Samples,
     pub(super) shutdown: CancellationToken,
 }
 
-/// HTTP port of a process, and the console on it.
-pub(super) struct Served {
-    pub(super) port: Port,
-    /// The users of the console and the queues that it shows; `None` if the console is not served.
-    pub(super) console: Option<(Access, Topology)>,
-}
-
 impl<'a> Context<'a> {
-    /// Checks the settings, binds the HTTP port, and checks the servers. It waits for a database that is unavailable, but
-    /// not for a broker, because some roles work without it. `only` names the roles; an empty list stands for all that the
-    /// settings allow.
+    /// Checks the settings and binds the HTTP port, but connects to nothing. `only` names the roles; an empty list
+    /// stands for all that the settings allow.
     pub(super) async fn prepare(
         only: &[Role],
         settings: &'a RoleSettings,
         http: &'a HttpSettings,
         lane_settings: &'a LaneSettings,
         shutdown: &CancellationToken,
-    ) -> Result<(Self, Option<Served>), Failure> {
+    ) -> Result<(Self, Option<Port>), Failure> {
         let lanes = lane_settings.lanes();
         let mut roles: Vec<Role> =
             Role::ALL.into_iter().filter(|role| is_wanted(*role, only, settings, http)).collect();
-        // Invalid settings are reported before anything is connected to.
-        let gateways =
-            if settles(&roles) { gateways_in(settings.mode.mode(), &settings.gateways)? } else { Gateways::none() };
+        let settles = settles(&roles);
+        let gateways = if settles { gateways_in(settings.mode.mode(), &settings.gateways)? } else { Gateways::none() };
         let orders = OrderLocation::of(&settings.shop)?;
-        if settles(&roles) {
+        if settles {
             check_late_payments(&orders.registered(), settings.late_payments.rule().treatment)?;
         }
-        let endpoints = if roles.contains(&Role::Webhooks) { endpoints(&settings.webhooks)? } else { Vec::new() };
-        let served = serve(&roles, http, only.contains(&Role::Console), &settings.webhooks, &lanes).await?;
-        if served.as_ref().is_none_or(|served| served.console.is_none()) {
+        let endpoints = if roles.contains(&Role::Webhooks) { endpoints(settings)? } else { Vec::new() };
+        let mut port = Port::bind(http, &roles).await?;
+        if let Some(port) = port.as_mut().filter(|_| roles.contains(&Role::Console))
+            && let Some(access) = port.console_access(http, only.contains(&Role::Console))?
+        {
+            // The console shows the endpoints' queues even if another process delivers to them.
+            port.console = Some((access, settings.webhooks.topology(&lanes)?));
+        } else {
             roles.retain(|role| *role != Role::Console);
         }
-        let broker_roles = broker_roles(&roles);
+        let broker_roles: Vec<BrokerRole> = roles.iter().filter_map(broker_role).collect();
         let topology = topology(&lanes, &endpoints).used_by(&broker_roles);
-        let for_database = DatabaseRequirements {
-            roles: &roles,
-            settings,
-            gateways: &gateways,
-            orders: &orders,
-            endpoints: &endpoints,
-        };
-        let broker = match broker_roles.is_empty() {
-            true => None,
-            false => Some(servers::unprobed_broker(&settings.broker, "run")?),
-        };
-        let for_broker = broker.clone().map(|broker| BrokerRequirements {
-            broker,
-            topology: topology.clone(),
-            database: settings.database.clone(),
-            is_worker: roles.contains(&Role::Worker),
-        });
-        let listener = served.as_ref().map(|served| &served.port.listener);
-        let check = async |reason: &_| check_servers(&for_database, for_broker, shutdown, reason).await;
-        let (relay_pool, unchecked_broker) = respond_during(listener, check).await?;
-        let is_broker_checked = CancellationToken::new();
-        if unchecked_broker.is_none() {
-            is_broker_checked.cancel();
-        }
-        let console_broker = match &broker {
-            None if roles.contains(&Role::Console) && settings.broker.is_set() => {
-                Some(servers::unprobed_broker(&settings.broker, "console")?)
-            }
-            broker => broker.clone(),
-        };
+        let broker =
+            (!broker_roles.is_empty()).then(|| servers::unprobed_broker(&settings.broker, "run")).transpose()?;
         let context = Self {
             roles,
             settings,
@@ -121,16 +81,13 @@ impl<'a> Context<'a> {
             gateways,
             orders,
             endpoints,
-            relay_pool,
             broker,
-            unchecked_broker,
-            is_broker_checked,
-            console_broker,
+            is_broker_checked: CancellationToken::new(),
             topology,
             samples: Samples::default(),
             shutdown: shutdown.clone(),
         };
-        Ok((context, served))
+        Ok((context, port))
     }
 
     pub(super) fn mode(&self) -> Mode {
@@ -164,41 +121,24 @@ fn is_wanted(role: Role, only: &[Role], settings: &RoleSettings, http: &HttpSett
     }
 }
 
-async fn serve(
-    roles: &[Role],
-    http: &HttpSettings,
-    needs_console: bool,
-    webhooks: &WebhookSettings,
-    lanes: &Lanes,
-) -> Result<Option<Served>, Failure> {
-    let Some(port) = Port::bind(http, roles).await? else { return Ok(None) };
-    let access = match roles.contains(&Role::Console) {
-        true => port.console_access(http, needs_console)?,
-        false => None,
-    };
-    // The console shows the endpoints' queues even if another process delivers to them.
-    let console = access.map(|access| Ok::<_, Failure>((access, webhooks.topology(lanes)?))).transpose()?;
-    Ok(Some(Served { port, console }))
+fn settles(roles: &[Role]) -> bool {
+    Role::SETTLING.iter().any(|role| roles.contains(role))
 }
 
-/// The rights on RabbitMQ that the roles need. Sweep, API and console work without a broker.
-fn broker_roles(roles: &[Role]) -> Vec<BrokerRole> {
-    let broker_role = |role: &Role| match role {
+/// Returns the rights on RabbitMQ that a role needs, or `None` if it works without a broker.
+fn broker_role(role: &Role) -> Option<BrokerRole> {
+    match role {
         Role::Relay => Some(BrokerRole::Relay),
         Role::Worker => Some(BrokerRole::Worker),
         Role::Webhooks => Some(BrokerRole::Webhooks),
         Role::Sweep | Role::Api | Role::Console => None,
-    };
-    roles.iter().filter_map(broker_role).collect()
+    }
 }
 
 /// The endpoints of a process with the role webhooks.
-fn endpoints(settings: &WebhookSettings) -> Result<Vec<Endpoint>, Failure> {
-    let endpoints = settings.endpoints()?;
-    match endpoints.is_empty() {
-        false => Ok(endpoints),
-        true => Err(Failure::settings(
-            "the role webhooks needs --webhooks FILE (OVERDUE_WEBHOOKS) with an endpoint in it; docs/webhooks.md describes it".to_owned(),
-        )),
-    }
+fn endpoints(settings: &RoleSettings) -> Result<Vec<Endpoint>, Failure> {
+    let endpoints = settings.webhooks.endpoints()?;
+    let needed = "the role webhooks needs --webhooks FILE (OVERDUE_WEBHOOKS) with an endpoint in it; \
+                  docs/webhooks.md describes it";
+    if endpoints.is_empty() { Err(Failure::settings(needed)) } else { Ok(endpoints) }
 }

@@ -53,12 +53,9 @@ impl HeartbeatWriter {
 
     /// Stores heartbeats until `stop`, and then removes the process: it has ended on purpose, so nobody is to miss it.
     pub(super) async fn run(mut self, stop: CancellationToken) {
-        loop {
+        self.store().await;
+        while stop.run_until_cancelled(tokio::time::sleep(HEARTBEAT_EVERY)).await.is_some() {
             self.store().await;
-            tokio::select! {
-                () = tokio::time::sleep(HEARTBEAT_EVERY) => {}
-                () = stop.cancelled() => break,
-            }
         }
         // Work done since the last heartbeat counts, too.
         self.store().await;

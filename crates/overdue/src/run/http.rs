@@ -7,9 +7,9 @@ use api::{Metrics, Monitoring, OrderService, Readiness, ReadinessCheck};
 use broker::BrokerProbe;
 use database::{Client, Purpose, SqlxPool};
 use futures_util::FutureExt as _;
+use futures_util::future::OptionFuture;
 use prometheus_client::registry::Registry;
 use tokio_util::task::TaskTracker;
-use worker::{SharedStore, SharedTimers};
 
 use super::context::Context;
 use super::metrics::RoleMetrics;
@@ -70,21 +70,10 @@ pub(super) fn serve(
     let tidying = orders.as_ref().map(|orders| api::delete_old_responses(orders.pool.clone(), shutdown.clone()));
     let router = api::router(health, orders, console);
     Ok(async move {
-        let tidy = async move {
-            match tidying {
-                Some(tidying) => tidying.await,
-                None => std::future::pending().await,
-            }
-        };
-        let served = api::serve(port.listener, router, shutdown);
-        tokio::pin!(served);
-        let is_over = tokio::select! {
-            () = &mut served => true,
-            () = sampler.run(samples) => false,
-            () = tidy => false,
-        };
-        if !is_over {
-            served.await;
+        // The sampler never ends, so the side work lasts as long as the server.
+        tokio::select! {
+            () = api::serve(port.listener, router, shutdown) => {}
+            _ = async { tokio::join!(sampler.run(samples), OptionFuture::from(tidying)) } => {}
         }
         actions.close();
         actions.wait().await;
@@ -94,11 +83,10 @@ pub(super) fn serve(
 /// The reasons why this process may be unable to settle orders or to serve requests, each checked when its health is
 /// queried.
 fn readiness_checks(stores: Option<Stores>, orders: Option<&OrderService>) -> Vec<ReadinessCheck> {
-    let of_store = |store: SharedStore| -> ReadinessCheck { Box::new(move || Some(store.problem()?.0)) };
-    let of_timers = |timers: SharedTimers| -> ReadinessCheck { Box::new(move || Some(timers.problem()?.0)) };
-    let mut checks = Vec::new();
+    let mut checks: Vec<ReadinessCheck> = Vec::new();
     if let Some(Stores { orders, timers, .. }) = stores {
-        checks.extend([of_store(orders), of_timers(timers)]);
+        checks.push(Box::new(move || Some(orders.problem()?.0)));
+        checks.push(Box::new(move || Some(timers.problem()?.0)));
     }
     checks.extend(orders.map(|orders| exhausted(orders.pool.clone())));
     checks

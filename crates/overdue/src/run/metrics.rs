@@ -82,7 +82,8 @@ fn worker_line(worker: &WorkerMetrics) -> String {
     let (orders, batches) = (worker.orders_seen(), worker.batches.get());
     let of = |kind| worker.orders(kind);
     let mut line = format!(
-        "worker settled {orders} orders in {batches} batches ({} per batch): {} closed, {} unchanged, {} early, {} parked; {} waits for a server; at most {} ms late",
+        "worker settled {orders} orders in {batches} batches ({} per batch): {} closed, {} unchanged, {} early, {} \
+         parked; {} waits for a server; at most {} ms late",
         orders.checked_div(batches).unwrap_or(0),
         of(OutcomeKind::Closed),
         of(OutcomeKind::Unchanged),
@@ -104,7 +105,8 @@ fn worker_line(worker: &WorkerMetrics) -> String {
     let (held, refunded) = (of(OutcomeKind::Held), worker.refunds_arrived.get());
     if handed_over + calls + held + refunded > 0 {
         line += &format!(
-            "; gateways: {calls} calls, {} without an answer, at most {} at a time; {} orders found paid, {} queried again, {held} held; {} payments too late, {refunded} refunds arrived; {} kinds of calls suspended",
+            "; gateways: {calls} calls, {} without an answer, at most {} at a time; {} orders found paid, {} queried \
+             again, {held} held; {} payments too late, {refunded} refunds arrived; {} kinds of calls suspended",
             worker.gateway_faults.get(),
             worker.gateway_calls_in_flight_max.get(),
             of(OutcomeKind::Paid),

@@ -12,10 +12,10 @@ use crate::failure::Failure;
 /// Time between two comparisons of a running process with the deployment.
 const COMPARE_EVERY: Duration = Duration::from_secs(5);
 
-/// Fails if processes run in the other mode. Silent ones get the time `patience` to send a heartbeat.
-pub(super) async fn refuse_other_mode(client: &Client, mode: Mode, patience: Duration) -> Result<(), Failure> {
+/// Fails if processes run in the other mode. Silent ones get the time `grace` to send a heartbeat.
+pub(super) async fn refuse_other_mode(client: &Client, mode: Mode, grace: Duration) -> Result<(), Failure> {
     let differs = || async { Ok(Mode::of(client).await? != mode) };
-    conflicting_process(client, patience, |_| true, differs).await?.map_or(Ok(()), |other| Err(conflict(mode, &other)))
+    conflicting_process(client, grace, |_| true, differs).await?.map_or(Ok(()), |other| Err(conflict(mode, &other)))
 }
 
 /// Switches the deployment to this mode, unless it has it.
@@ -55,11 +55,12 @@ pub(super) async fn follow(client: Client, mode: Mode, shutdown: CancellationTok
 fn conflict(mode: Mode, other: &str) -> Failure {
     Failure::settings(match mode {
         Mode::Watching => format!(
-            "OVERDUE_WATCH is set here, but {other} closes orders: unset it, or stop all processes and start them with it"
+            "OVERDUE_WATCH is set here, but {other} closes orders: unset it, or stop all processes and start them with \
+             it"
         ),
         Mode::Closing => format!(
-            "OVERDUE_WATCH is not set here, but {other} only watches: set it, or, to switch over, stop all processes and \
-             start them without it"
+            "OVERDUE_WATCH is not set here, but {other} only watches: set it, or, to switch over, stop all processes \
+             and start them without it"
         ),
     })
 }

@@ -10,10 +10,10 @@ const READ_EVERY: Duration = Duration::from_millis(500);
 
 /// Returns a process that runs while `differs` returns true, among those for which `counts` does. The heartbeat of one
 /// that was killed stays for some seconds, so this waits until each has either sent another one or become silent.
-/// Silent ones get the time `patience` to send one.
+/// Silent ones get the time `grace` to send one.
 pub(super) async fn conflicting_process<F: Future<Output = Result<bool, StoreError>>>(
     client: &Client,
-    patience: Duration,
+    grace: Duration,
     counts: fn(&ProcessRow) -> bool,
     differs: impl Fn() -> F,
 ) -> Result<Option<String>, StoreError> {
@@ -21,7 +21,7 @@ pub(super) async fn conflicting_process<F: Future<Output = Result<bool, StoreErr
     let mut before: Option<Vec<ProcessRow>> = None;
     while differs().await? {
         let rows: Vec<ProcessRow> = processes.all().await?.into_iter().filter(counts).collect();
-        if rows.is_empty() || rows.iter().all(ProcessRow::is_silent) && begun.elapsed() >= patience {
+        if rows.is_empty() || rows.iter().all(ProcessRow::is_silent) && begun.elapsed() >= grace {
             break;
         }
         let before = before.get_or_insert_with(|| {

@@ -1,9 +1,8 @@
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 
-use anyhow::anyhow;
 use api::{Listener, Token};
-use broker::Management;
+use broker::{Management, Topology};
 use console::Access;
 use database::DatabaseUrl;
 
@@ -17,13 +16,15 @@ pub(super) struct Port {
     pub(super) token: Option<Token>,
     pub(super) management: Option<Management>,
     pub(super) read_database: Option<DatabaseUrl>,
+    /// The users of the console and the queues that it shows; `None` if the console is not served.
+    pub(super) console: Option<(Access, Topology)>,
 }
 
 impl Port {
     /// Checks the settings and binds the port. Returns `None` if no address is set and none of `roles` needs one.
     pub(super) async fn bind(settings: &HttpSettings, roles: &[Role]) -> Result<Option<Self>, Failure> {
         let Some(address) = settings.listen else {
-            return match roles.iter().find_map(|role| served_role(*role)) {
+            return match roles.iter().find(|role| matches!(role, Role::Api | Role::Console)).map(|role| role.name()) {
                 None => Ok(None),
                 Some(role) => Err(Failure::settings(format!(
                     "the role {role} needs --listen ADDRESS:PORT (OVERDUE_LISTEN), for example 127.0.0.1:8080"
@@ -42,19 +43,19 @@ impl Port {
             match error.kind() {
                 // Another try may succeed: the program that uses the port may end, and a machine that starts may not
                 // have its address yet.
-                ErrorKind::AddrInUse => anyhow!("{sentence}; choose another port with --listen").into(),
-                ErrorKind::AddrNotAvailable => anyhow!(sentence).into(),
+                ErrorKind::AddrInUse => Failure::other(format!("{sentence}; choose another port with --listen")),
+                ErrorKind::AddrNotAvailable => Failure::other(sentence),
                 _ => Failure::settings(sentence),
             }
         })?;
-        Ok(Some(Self { listener, address, token, management, read_database }))
+        Ok(Some(Self { listener, address, token, management, read_database, console: None }))
     }
 
     /// Returns who may open the console. `None` means that it is not served: no users are named, and others than this
     /// machine can connect. That is an error if the role `is_required`.
     pub(super) fn console_access(&self, settings: &HttpSettings, is_required: bool) -> Result<Option<Access>, Failure> {
         let access = settings.console.access()?;
-        // With a token, clients may come from elsewhere through a proxy on this machine.
+        // With a token, clients may come from other machines through a proxy on this machine.
         let is_private = self.address.ip().is_loopback() && self.token.is_none();
         if access.identifies_users() || is_private {
             return Ok(Some(access));
@@ -62,10 +63,12 @@ impl Port {
         let address = self.address;
         if is_required {
             return Err(Failure::settings(format!(
-                "--listen {address} can be reached from other machines, or an API token is set: configure the users of the console (OVERDUE_CONSOLE_USERS_FILE), or listen on 127.0.0.1 without a token"
+                "--listen {address} can be reached from other machines, or an API token is set: configure the users of \
+                 the console (OVERDUE_CONSOLE_USERS_FILE), or listen on 127.0.0.1 without a token"
             )));
         }
-        let reason = "other machines can connect or an API token is set, and no users are configured (OVERDUE_CONSOLE_USERS_FILE)";
+        let reason = "other machines can connect or an API token is set, and no users are configured \
+                      (OVERDUE_CONSOLE_USERS_FILE)";
         tracing::info!("there is no console at {address}: {reason}");
         Ok(None)
     }
@@ -79,11 +82,6 @@ async fn listen(address: SocketAddr, allows_other_port: bool) -> io::Result<(Lis
     };
     let address = listener.address()?;
     Ok((listener, address))
-}
-
-/// The name of a role that is served over HTTP.
-fn served_role(role: Role) -> Option<&'static str> {
-    matches!(role, Role::Api | Role::Console).then(|| role.name())
 }
 
 #[cfg(test)]

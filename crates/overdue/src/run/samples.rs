@@ -35,14 +35,14 @@ pub(super) struct Samples {
 #[derive(Default)]
 struct Latest {
     backlog: Option<Backlog>,
-    orders_past_deadline: Option<i64>,
-    timers_past_due: Option<i64>,
-    refunds_needing_person: Option<i64>,
-    parked: Option<i64>,
+    counts: Vec<Count>,
     /// Queues of Overdue; also empty if the management API is not set up.
     queues: Vec<QueueState>,
     failures: u64,
 }
+
+/// Name, help text and value of a gauge that counts rows.
+type Count = (&'static str, &'static str, Option<i64>);
 
 type PoolProbe = Arc<dyn Fn() -> PoolState + Send + Sync>;
 
@@ -57,31 +57,39 @@ impl Sampler {
         let mut ticks = tokio::time::interval(SAMPLE_INTERVAL);
         loop {
             ticks.tick().await;
-            let backlog = in_time(async { relay::backlog(&mut *self.pool.get().await.ok()?).await.ok() }).await;
-            let past = in_time(async { store::orders_past_deadline(&self.client).await.ok() }).await;
-            let timers = in_time(async { store::timers_past_due(&self.client).await.ok() }).await;
-            let refunds = in_time(async { store::refunds_needing_operator(&self.client).await.ok() }).await;
-            let parked = in_time(async { store::parked_messages(&self.client).await.ok() }).await;
+            let backlog = in_time(async { anyhow::Ok(relay::backlog(&mut *self.pool.get().await?).await?) }).await;
+            let counts = self.counts().await;
             let queues = match &self.management {
                 None => Some(Vec::new()),
-                Some((management, vhost)) => in_time(async { management.queues(vhost).await.ok() }).await,
+                Some((management, vhost)) => in_time(management.queues(vhost)).await,
             };
             let mut latest = samples.latest.lock().unwrap_or_else(PoisonError::into_inner);
-            let of_database = [past, timers, refunds, parked];
-            if backlog.is_none() || of_database.iter().any(Option::is_none) || queues.is_none() {
+            if backlog.is_none() || counts.iter().any(|(.., count)| count.is_none()) || queues.is_none() {
                 latest.failures += 1;
             }
-            (latest.backlog, latest.orders_past_deadline, latest.refunds_needing_person) = (backlog, past, refunds);
-            (latest.timers_past_due, latest.parked) = (timers, parked);
+            (latest.backlog, latest.counts) = (backlog, counts);
             latest.queues = queues.unwrap_or_default();
             latest.queues.retain(|queue| queue.name.starts_with("overdue."));
         }
     }
+
+    async fn counts(&self) -> Vec<Count> {
+        let orders = in_time(store::orders_past_deadline(&self.client)).await;
+        let timers = in_time(store::timers_past_due(&self.client)).await;
+        let refunds = in_time(store::refunds_needing_operator(&self.client)).await;
+        let parked = in_time(store::parked_messages(&self.client)).await;
+        vec![
+            ("orders_past_deadline", "Pending orders whose deadline passed at least a minute ago", orders),
+            ("timers_past_due", "Armed timers that were due at least a minute ago", timers),
+            ("refunds_needing_person", "Refunds that need an operator", refunds),
+            ("parked_messages", "Parked messages that need an operator", parked),
+        ]
+    }
 }
 
-/// Gives up on a server that does not answer.
-async fn in_time<T>(question: impl Future<Output = Option<T>>) -> Option<T> {
-    timeout(SAMPLE_INTERVAL, question).await.ok().flatten()
+/// Returns the result of a query, or `None` if it fails or the server does not answer.
+async fn in_time<T, E>(query: impl Future<Output = Result<T, E>>) -> Option<T> {
+    timeout(SAMPLE_INTERVAL, query).await.ok()?.ok()
 }
 
 impl Samples {
@@ -127,19 +135,8 @@ impl Latest {
             let help = "Age of the oldest row in the outbox";
             page.gauge("outbox_oldest_age_seconds", help, backlog.oldest_age_s)?;
         }
-        if let Some(orders) = self.orders_past_deadline {
-            let help = "Pending orders whose deadline passed at least a minute ago";
-            page.gauge("orders_past_deadline", help, orders as f64)?;
-        }
-        if let Some(timers) = self.timers_past_due {
-            let help = "Armed timers that were due at least a minute ago";
-            page.gauge("timers_past_due", help, timers as f64)?;
-        }
-        if let Some(refunds) = self.refunds_needing_person {
-            page.gauge("refunds_needing_person", "Refunds that need an operator", refunds as f64)?;
-        }
-        if let Some(parked) = self.parked {
-            page.gauge("parked_messages", "Parked messages that need an operator", parked as f64)?;
+        for &(name, help, count) in &self.counts {
+            count.map_or(Ok(()), |count| page.gauge(name, help, count as f64))?;
         }
         if self.queues.is_empty() {
             return Ok(());
@@ -148,11 +145,9 @@ impl Latest {
             self.queues.iter().map(|queue| (vec![("queue", queue.name.clone())], value(queue) as f64)).collect()
         };
         page.gauges("queue_messages", "Messages in a queue", &of(|queue| queue.messages.unwrap_or(0)))?;
-        page.gauges(
-            "queue_letters_held",
-            "Expired messages whose dead-lettering is not confirmed: all messages of the queue, less ready and unacked ones",
-            &of(QueueState::held),
-        )?;
+        let help = "Expired messages whose dead-lettering is not confirmed: all messages of the queue, less ready and \
+                    unacked ones";
+        page.gauges("queue_letters_held", help, &of(QueueState::held))?;
         page.gauges("queue_consumers", "Consumers of a queue", &of(|queue| queue.consumers))
     }
 }

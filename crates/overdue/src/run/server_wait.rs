@@ -15,33 +15,26 @@ use crate::failure::Failure;
 const SILENCE_MAX: Duration = Duration::from_secs(1);
 
 /// Calls `connect` until the server can be used, or something has to be changed first. `report` receives each failure
-/// before the next attempt.
-///
-/// # Errors
-/// The failure, if something has to be changed, or [`Failure::stopped`].
+/// before the next attempt. Fails with [`Failure::stopped`] if the process is to stop.
 pub(super) async fn retry_during_outage<T, F: Future<Output = Result<T, Failure>>>(
     shutdown: &CancellationToken,
     connect: impl Fn() -> F,
     report: impl Fn(&Failure),
 ) -> Result<T, Failure> {
     let mut delays = Policy::RECONNECT.delays();
-    loop {
-        let outcome = tokio::select! {
-            outcome = connect() => outcome,
-            () = shutdown.cancelled() => return Err(Failure::stopped()),
-        };
-        let failure = match outcome {
-            Err(failure) if failure.is_outage() => failure,
-            outcome => return outcome,
-        };
-        report(&failure);
-        let delay = delays.next_delay();
-        tracing::warn!(error = %failure, retry_in_ms = delay.as_millis(), "the process waits for a server");
-        tokio::select! {
-            () = tokio::time::sleep(delay) => {}
-            () = shutdown.cancelled() => return Err(Failure::stopped()),
+    let attempts = async {
+        loop {
+            let failure = match connect().await {
+                Err(failure) if failure.is_outage() => failure,
+                outcome => return outcome,
+            };
+            report(&failure);
+            let delay = delays.next_delay();
+            tracing::warn!(error = %failure, retry_in_ms = delay.as_millis(), "the process waits for a server");
+            tokio::time::sleep(delay).await;
         }
-    }
+    };
+    shutdown.run_until_cancelled(attempts).await.unwrap_or_else(|| Err(Failure::stopped()))
 }
 
 /// Runs `start`. If that takes long, the port responds meanwhile that the process is alive, but not ready. `start` may

@@ -1,58 +1,49 @@
-use tokio::task::{JoinError, JoinSet};
+use futures_util::FutureExt as _;
+use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
+use super::context::Context;
 use crate::failure::Failure;
 
 /// The tasks of the roles. The process runs until all of them have ended, or one fails.
-#[derive(Default)]
-pub(super) struct Tasks(JoinSet<Result<(), Failure>>);
-
-/// Tasks that begin when the broker has been checked.
-pub(super) struct BrokerTasks<'a> {
-    pub(super) tasks: &'a mut Tasks,
-    /// Cancelled once the broker can be used.
-    pub(super) is_checked: CancellationToken,
-    pub(super) shutdown: CancellationToken,
+pub(super) struct Tasks {
+    running: JoinSet<Result<(), Failure>>,
+    is_broker_checked: CancellationToken,
+    shutdown: CancellationToken,
 }
 
 impl Tasks {
-    /// Spawns a task that ends when the process is to stop.
-    pub(super) fn spawn(&mut self, task: impl Future<Output = ()> + Send + 'static) {
-        self.spawn_fallible(async move {
-            task.await;
-            Ok(())
-        });
+    pub(super) fn new(Context { is_broker_checked, shutdown, .. }: &Context<'_>) -> Self {
+        Self { running: JoinSet::new(), is_broker_checked: is_broker_checked.clone(), shutdown: shutdown.clone() }
     }
 
-    /// Spawns a task whose failure ends the process.
-    pub(super) fn spawn_fallible(&mut self, task: impl Future<Output = Result<(), Failure>> + Send + 'static) {
-        self.0.spawn(task);
+    /// Spawns a task that ends when the process is to stop. Its failure ends the process.
+    pub(super) fn spawn(&mut self, task: impl Future<Output = Result<(), Failure>> + Send + 'static) {
+        self.running.spawn(task);
     }
 
-    /// Waits for the next task that ends. Returns `None` if all have ended.
-    pub(super) async fn join_next(&mut self) -> Option<Result<Result<(), Failure>, JoinError>> {
-        self.0.join_next().await
-    }
-}
-
-impl BrokerTasks<'_> {
-    /// Spawns a task that ends when the process is to stop.
-    pub(super) fn spawn(&mut self, task: impl Future<Output = ()> + Send + 'static) {
-        self.spawn_fallible(async move {
-            task.await;
-            Ok(())
-        });
-    }
-
-    /// Spawns a task whose failure ends the process.
-    pub(super) fn spawn_fallible(&mut self, task: impl Future<Output = Result<(), Failure>> + Send + 'static) {
-        let (is_checked, shutdown) = (self.is_checked.clone(), self.shutdown.clone());
-        self.tasks.spawn_fallible(async move {
+    /// Spawns a task that begins when the broker has been checked.
+    pub(super) fn spawn_with_broker(&mut self, task: impl Future<Output = Result<(), Failure>> + Send + 'static) {
+        let (is_checked, shutdown) = (self.is_broker_checked.clone(), self.shutdown.clone());
+        self.spawn(async move {
             tokio::select! {
-                () = is_checked.cancelled() => {}
-                () = shutdown.cancelled() => return Ok(()),
+                () = is_checked.cancelled() => task.await,
+                () = shutdown.cancelled() => Ok(()),
             }
-            task.await
         });
+    }
+
+    /// Spawns a task that is dropped when the process is to stop.
+    pub(super) fn spawn_until_shutdown(&mut self, task: impl Future<Output = ()> + Send + 'static) {
+        self.spawn(self.shutdown.clone().run_until_cancelled_owned(task).map(|_| Ok(())));
+    }
+
+    /// Waits until all tasks have ended, or one has failed. A failure ends the process, so that its supervisor starts
+    /// it again.
+    pub(super) async fn join(&mut self) -> Result<(), Failure> {
+        while let Some(ended) = self.running.join_next().await {
+            ended.map_err(|error| Failure::other(format!("a role crashed: {error}")))??;
+        }
+        Ok(())
     }
 }

@@ -15,7 +15,7 @@ pub(crate) struct BrokerSettings {
     #[arg(long, variable = env::OVERDUE_AMQP_URL, hide_env_values = true, value_name = "URL")]
     amqp_url: Option<SecretString>,
     #[arg(long, variable = env::OVERDUE_AMQP_URL_FILE, value_name = "FILE")]
-    amqp_url_file: Option<PathBuf>,
+    pub(crate) amqp_url_file: Option<PathBuf>,
     #[arg(long, variable = env::OVERDUE_AMQP_CA_FILE, value_name = "FILE", hide = true)]
     pub(crate) amqp_ca_file: Option<PathBuf>,
     #[arg(long, variable = env::OVERDUE_ORDER_ID_FIELD, value_name = "NAME,...")]
@@ -38,12 +38,7 @@ impl BrokerSettings {
     pub(crate) fn url(&self) -> Result<SecretString, Failure> {
         let variables = [env::OVERDUE_AMQP_URL, env::OVERDUE_AMQP_URL_FILE];
         let url = value_or_file(&self.amqp_url, &self.amqp_url_file, variables)?.map(bare_url);
-        url.ok_or_else(|| Failure::settings("this command needs --amqp-url (OVERDUE_AMQP_URL)".to_owned()))
-    }
-
-    /// Returns the file from which the URL is read, if there is one.
-    pub(crate) fn url_file(&self) -> Option<PathBuf> {
-        self.amqp_url_file.clone()
+        url.ok_or_else(|| Failure::settings("this command needs --amqp-url (OVERDUE_AMQP_URL)"))
     }
 
     /// Returns true if the settings name a broker.

@@ -6,11 +6,12 @@ use std::ffi::{OsStr, OsString};
 use clap::builder::{Resettable, StyledStr};
 use clap::error::{ContextKind, ContextValue};
 use clap::parser::ValueSource;
-use clap::{Arg, ArgMatches, Command, CommandFactory, Error, FromArgMatches};
+use clap::{Arg, ArgMatches, Args, Command, CommandFactory, Error, FromArgMatches};
 use text::bare;
 use url::Url;
 
 use super::env::OVERDUE_LOG_FORMAT;
+use crate::failure::Failure;
 use crate::output::{print_error, print_json_lines};
 
 /// Parses the command line of this process, or prints the error and exits. The error names the variable if a value came
@@ -27,6 +28,17 @@ pub(crate) fn parse_command_line<T: CommandFactory + FromArgMatches>() -> Comman
         print_error(text.strip_prefix("error: ").unwrap_or(&text).trim_end());
         std::process::exit(error.exit_code())
     })
+}
+
+/// Parses settings from these flags and the defaults alone, without the variables.
+pub(crate) fn parse_flags<T: Args>(flags: Vec<OsString>) -> Result<T, Error> {
+    let command = T::augment_args(Command::new("settings").no_binary_name(true));
+    T::from_arg_matches(&command.mut_args(|argument| argument.env(Resettable::Reset)).try_get_matches_from(flags)?)
+}
+
+/// Returns the settings that apply without flags and variables.
+pub(crate) fn defaults<T: Args>() -> Result<T, Failure> {
+    parse_flags(Vec::new()).map_err(Failure::settings)
 }
 
 /// Returns true if the log is to be JSON, as far as that is known from arguments that cannot be parsed and from the
@@ -114,14 +126,8 @@ fn with_trimmed_variables(command: Command, variable: &dyn Fn(&OsStr) -> Option<
 /// variables.
 fn arguments_from_variables(command: &Command, arguments: &[OsString]) -> Vec<(String, String)> {
     let is_on_command_line = |argument: &Arg| {
-        argument.get_long().is_some_and(|long| {
-            let flag = format!("--{long}");
-            let is_flag = |text: &OsString| {
-                let text = text.to_string_lossy();
-                text == flag || text.starts_with(&format!("{flag}="))
-            };
-            arguments.iter().any(is_flag)
-        })
+        let flag = |text: &OsString| text.to_string_lossy().split('=').next().map(str::to_owned);
+        argument.get_long().is_some_and(|long| arguments.iter().any(|text| flag(text) == Some(format!("--{long}"))))
     };
     let from_variable = |argument: &Arg| {
         let name = argument.get_env().filter(|name| var_os(name).is_some())?;

@@ -3,7 +3,6 @@ use std::path::PathBuf;
 
 use clap::Args;
 use console::{Access, TrustedProxy, Users};
-use http::HeaderName;
 
 use super::env::{self, ArgExt as _};
 use crate::failure::Failure;
@@ -16,36 +15,22 @@ pub(crate) struct ConsoleSettings {
     console_users_file: Option<PathBuf>,
     #[arg(long, variable = env::OVERDUE_CONSOLE_TRUST_HEADER, value_name = "HEADER=ADDRESS,...")]
     #[arg(value_parser = trusted)]
-    console_trust_header: Option<Trusted>,
-}
-
-/// Header with the name of a user, and the addresses of the proxies that may set it.
-#[derive(Debug, Clone, PartialEq, Eq)]
-struct Trusted {
-    header: HeaderName,
-    addresses: Vec<IpAddr>,
+    console_trust_header: Option<TrustedProxy>,
 }
 
 impl ConsoleSettings {
     /// Returns the rules for access to the console.
     pub(crate) fn access(&self) -> Result<Access, Failure> {
+        let invalid = |error| format!("cannot read the users of the console (OVERDUE_CONSOLE_USERS_FILE): {error}");
         let users = match &self.console_users_file {
-            Some(file) => {
-                let invalid = |error| {
-                    Failure::settings(format!(
-                        "cannot read the users of the console (OVERDUE_CONSOLE_USERS_FILE): {error}"
-                    ))
-                };
-                Users::read(file).map_err(invalid)?
-            }
+            Some(file) => Users::read(file).map_err(invalid).map_err(Failure::settings)?,
             None => Users::none(),
         };
-        let proxy = self.console_trust_header.clone();
-        Ok(Access::new(users, proxy.map(|Trusted { header, addresses }| TrustedProxy { header, addresses })))
+        Ok(Access::new(users, self.console_trust_header.clone()))
     }
 }
 
-fn trusted(text: &str) -> Result<Trusted, String> {
+fn trusted(text: &str) -> Result<TrustedProxy, String> {
     let (header, addresses) =
         text.split_once('=').ok_or("use the form HEADER=ADDRESS,..., such as X-Forwarded-User=10.0.0.5")?;
     let header = header.trim().parse().map_err(|_| format!("{header:?} is not a valid header name"))?;
@@ -53,7 +38,7 @@ fn trusted(text: &str) -> Result<Trusted, String> {
         let address: IpAddr = text.trim().parse().map_err(|_| format!("{text:?} is not an IP address"))?;
         Ok(address.to_canonical())
     };
-    Ok(Trusted { header, addresses: addresses.split(',').map(address).collect::<Result<_, String>>()? })
+    Ok(TrustedProxy { header, addresses: addresses.split(',').map(address).collect::<Result<_, String>>()? })
 }
 
 #[cfg(test)]

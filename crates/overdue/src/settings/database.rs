@@ -2,7 +2,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use database::{DatabaseUrl, STATEMENT_TIMEOUT};
+use database::{DatabaseUrl, PoolSettings, Purpose, STATEMENT_TIMEOUT};
 use secrecy::SecretString;
 
 use super::duration::{HumanDuration, positive_up_to_a_day};
@@ -27,6 +27,10 @@ impl DatabaseSettings {
         Self { statement_timeout: HumanDuration(self.statement_timeout.0.min(limit)), ..self.clone() }
     }
 
+    pub(crate) fn pool(&self, connections_max: usize, purpose: Purpose) -> PoolSettings {
+        PoolSettings { connections_max, statement_timeout: self.statement_timeout.0, purpose }
+    }
+
     /// Returns true if the settings name a database.
     pub(crate) fn is_set(&self) -> bool {
         self.database_url.is_some() || self.database_url_file.is_some()
@@ -35,7 +39,7 @@ impl DatabaseSettings {
     pub(crate) fn url(&self) -> Result<DatabaseUrl, Failure> {
         let variables = [env::OVERDUE_DATABASE_URL, env::OVERDUE_DATABASE_URL_FILE];
         let url = value_or_file(&self.database_url, &self.database_url_file, variables)?.map(bare_url);
-        let needed = || Failure::settings("this command needs --database-url (OVERDUE_DATABASE_URL)".to_owned());
+        let needed = || Failure::settings("this command needs --database-url (OVERDUE_DATABASE_URL)");
         Ok(DatabaseUrl::parse(&url.ok_or_else(needed)?)?.kept_in(self.database_url_file.clone()))
     }
 }

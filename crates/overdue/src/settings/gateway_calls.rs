@@ -12,7 +12,7 @@ use super::env::{self, ArgExt as _};
 use crate::failure::Failure;
 
 #[derive(Debug, Clone, Args)]
-pub(super) struct CallSettings {
+pub(crate) struct CallSettings {
     #[arg(long, variable = env::OVERDUE_GATEWAY_CALLS_IN_FLIGHT_MAX, value_name = "CALLS")]
     #[arg(default_value_t = calls_in_flight_max(), value_parser = clap::value_parser!(u16).range(1..))]
     gateway_calls_in_flight_max: u16,
@@ -21,7 +21,7 @@ pub(super) struct CallSettings {
     gateway_calls_per_second_max: u32,
     #[arg(long, variable = env::OVERDUE_GATEWAY_CALL_TIMEOUT, value_name = "DURATION")]
     #[arg(default_value_t = HumanDuration(defaults().call_timeout), value_parser = call_timeout)]
-    pub(super) gateway_call_timeout: HumanDuration,
+    pub(crate) gateway_call_timeout: HumanDuration,
     #[arg(long, variable = env::OVERDUE_GATEWAY_LOOK_AGAIN_AFTER, value_name = "DURATION")]
     #[arg(default_value_t = HumanDuration(defaults().look_again_after), value_parser = positive_up_to_a_day)]
     gateway_look_again_after: HumanDuration,
@@ -59,7 +59,7 @@ pub(super) struct CallSettings {
 
 impl CallSettings {
     /// Returns the settings with which the worker calls the gateways.
-    pub(super) fn worker_settings(&self) -> Result<worker::GatewaySettings, Failure> {
+    pub(crate) fn worker_settings(&self) -> Result<worker::GatewaySettings, Failure> {
         let defaults = defaults();
         let or = |value: Option<HumanDuration>, default: Duration| value.map_or(default, |value| value.0);
         let back_off = Policy {
@@ -68,7 +68,7 @@ impl CallSettings {
         };
         if back_off.initial > back_off.max {
             let advice = "--gateway-back-off-initial must not exceed --gateway-back-off-max";
-            return Err(Failure::settings(advice.to_owned()));
+            return Err(Failure::settings(advice));
         }
         Ok(worker::GatewaySettings {
             calls_in_flight_max: self.gateway_calls_in_flight_max.into(),

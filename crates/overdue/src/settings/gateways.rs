@@ -1,5 +1,3 @@
-use std::time::Duration;
-
 use clap::{Args, ValueEnum};
 use payment::{Alipay, WeChatPay};
 
@@ -7,7 +5,6 @@ use super::env::{self, ArgExt as _};
 use super::gateway_accounts::AccountSettings;
 use super::gateway_calls::CallSettings;
 use super::previous_accounts::PreviousAccounts;
-use crate::failure::Failure;
 
 /// Settings of the payment gateways. A gateway is in use if its settings are given.
 #[derive(Debug, Clone, Args)]
@@ -20,10 +17,11 @@ pub(crate) struct GatewaySettings {
     #[command(flatten)]
     pub(crate) previous: PreviousAccounts,
     #[command(flatten)]
-    calls: CallSettings,
+    pub(crate) calls: CallSettings,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, strum::IntoStaticStr)]
+#[strum(serialize_all = "lowercase")]
 pub(crate) enum GatewayName {
     /// No gateway: Overdue closes an order by its status alone
     None,
@@ -37,12 +35,7 @@ pub(crate) enum GatewayName {
 
 impl GatewayName {
     pub(crate) fn as_str(self) -> &'static str {
-        match self {
-            Self::None => "none",
-            Self::Wechat => "wechat",
-            Self::Alipay => "alipay",
-            Self::Http => "http",
-        }
+        self.into()
     }
 
     /// Checks the form of a trade number, as far as this is possible without the settings of the gateway.
@@ -52,16 +45,5 @@ impl GatewayName {
             Self::Alipay => Alipay::check_trade_no(trade_no),
             Self::None | Self::Http => Ok(()),
         }
-    }
-}
-
-impl GatewaySettings {
-    pub(crate) fn call_timeout(&self) -> Duration {
-        self.calls.gateway_call_timeout.0
-    }
-
-    /// Returns the settings with which the worker calls the gateways.
-    pub(crate) fn calls(&self) -> Result<worker::GatewaySettings, Failure> {
-        self.calls.worker_settings()
     }
 }

@@ -17,7 +17,8 @@ pub(crate) struct LaneSettings {
 enum PaymentTimeout {
     /// A timeout, which gets a lane.
     Lane(Lane),
-    /// The word `few`: Overdue's own messages have lanes of the same lengths as those of other publishers, and no others.
+    /// The word `few`: Overdue's own messages have lanes of the same lengths as those of other publishers, and no
+    /// others.
     FewLanes,
 }
 
@@ -35,13 +36,8 @@ impl LaneSettings {
         };
         let timeouts: Vec<Lane> = self.payment_timeouts.iter().filter_map(lane).collect();
         let lanes = Lanes::standard(&timeouts).sharded(self.shards);
-        match self.payment_timeouts.contains(&PaymentTimeout::FewLanes) {
-            true => {
-                let few: Vec<Lane> = lanes.foreign().collect();
-                lanes.with_ours(few)
-            }
-            false => lanes,
-        }
+        let few: Vec<Lane> = lanes.foreign().collect();
+        if self.payment_timeouts.contains(&PaymentTimeout::FewLanes) { lanes.with_ours(few) } else { lanes }
     }
 }
 

@@ -28,7 +28,7 @@ mod webhooks;
 
 pub(crate) use self::authorities::AuthoritySettings;
 pub(crate) use self::broker::{BrokerSettings, ManagementSettings};
-pub(crate) use self::command_line::{CommandLine, parse_command_line};
+pub(crate) use self::command_line::{CommandLine, defaults, parse_command_line};
 pub(crate) use self::console::ConsoleSettings;
 pub(crate) use self::database::DatabaseSettings;
 pub(crate) use self::duration::{HumanDuration, duration, positive};

@@ -1,11 +1,11 @@
-//! Settings of accounts at payment gateways that were replaced, or are to be. They are those of the present accounts, with
-//! `previous` in front: `--previous-wechat-mchid`, `OVERDUE_PREVIOUS_WECHAT_MCHID`.
+//! Settings of accounts at payment gateways that were replaced, or are to be. They are those of the present accounts,
+//! with `previous` in front: `--previous-wechat-mchid`, `OVERDUE_PREVIOUS_WECHAT_MCHID`.
 
 use std::ffi::OsString;
 
-use clap::builder::Resettable;
 use clap::{Arg, ArgMatches, Args, Command, Error, FromArgMatches};
 
+use super::command_line::parse_flags;
 use super::env::{PREFIX, PREVIOUS_PREFIX};
 use super::gateway_accounts::AccountSettings;
 
@@ -19,7 +19,7 @@ pub(crate) fn with_previous_names(message: &str) -> String {
 }
 
 fn arguments() -> Command {
-    AccountSettings::augment_args(Command::new("accounts").no_binary_name(true))
+    AccountSettings::augment_args(Command::new("accounts"))
 }
 
 fn previous_id(argument: &Arg) -> String {
@@ -48,17 +48,15 @@ impl Args for PreviousAccounts {
 impl FromArgMatches for PreviousAccounts {
     /// Parses the values again, as those of present accounts.
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, Error> {
-        let arguments = arguments().mut_args(|argument| argument.env(Resettable::Reset));
         let mut values: Vec<OsString> = Vec::new();
-        for argument in arguments.get_arguments() {
+        for argument in arguments().get_arguments() {
             for value in matches.get_raw(&previous_id(argument)).into_iter().flatten() {
                 let mut text = OsString::from(format!("--{}=", argument.get_long().unwrap_or_default()));
                 text.push(value);
                 values.push(text);
             }
         }
-        let matches = arguments.try_get_matches_from(values)?;
-        AccountSettings::from_arg_matches(&matches).map(Self)
+        parse_flags(values).map(Self)
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), Error> {

@@ -6,7 +6,7 @@ use super::duration::{HumanDuration, duration};
 use super::env::{self, ArgExt as _};
 
 /// Retention of settled orders.
-#[derive(Debug, Clone, Copy, Default, Args)]
+#[derive(Debug, Clone, Copy, Args)]
 pub(crate) struct RetentionSettings {
     #[arg(long, variable = env::OVERDUE_KEEP_ORDERS, value_parser = retention, value_name = "DURATION")]
     pub(crate) keep_orders: Option<HumanDuration>,

@@ -39,7 +39,8 @@ pub(crate) struct RoleSettings {
     pub(crate) webhooks: WebhookSettings,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, strum::IntoStaticStr)]
+#[strum(serialize_all = "lowercase")]
 pub(crate) enum Role {
     /// Publishes the outbox to RabbitMQ
     Relay,
@@ -66,14 +67,7 @@ impl Role {
 
     /// The name that `--only`, logs and heartbeats use.
     pub(crate) fn name(self) -> &'static str {
-        match self {
-            Self::Relay => "relay",
-            Self::Worker => "worker",
-            Self::Sweep => "sweep",
-            Self::Webhooks => "webhooks",
-            Self::Api => "api",
-            Self::Console => "console",
-        }
+        self.into()
     }
 }
 
@@ -118,7 +112,8 @@ impl RoleSettings {
         let (lease, confirm) = (HumanDuration(self.relay().lease), HumanDuration(self.broker.confirm_timeout()));
         if lease.0 <= confirm.0 {
             return Err(Failure::settings(format!(
-                "--claim-lease ({lease}) must be longer than --confirm-timeout ({confirm}), otherwise two relays publish the same orders repeatedly"
+                "--claim-lease ({lease}) must be longer than --confirm-timeout ({confirm}), otherwise two relays \
+                 publish the same orders repeatedly"
             )));
         }
         let window = self.tuning.coalesce_window;

@@ -1,6 +1,5 @@
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 
 use clap::Args;
 use mysql::{ReadUrl, ShopDatabase, ShopFile, ShopUrl};
@@ -8,6 +7,7 @@ use remote::ShopServiceSettings;
 use secrecy::SecretString;
 use url::Url;
 
+use super::command_line::defaults;
 use super::duration::HumanDuration;
 use super::env::{self, ArgExt as _};
 use super::gateway_calls::call_timeout;
@@ -36,15 +36,15 @@ pub(crate) struct ShopSettings {
     #[arg(long, variable = env::OVERDUE_SHOP_OLD_SECRET_FILE, value_name = "FILE")]
     shop_old_secret_file: Option<PathBuf>,
     #[arg(long, variable = env::OVERDUE_SHOP_CALL_TIMEOUT, value_name = "DURATION")]
-    #[arg(default_value_t = HumanDuration(CALL_TIMEOUT), value_parser = call_timeout)]
+    #[arg(default_value = "5s", value_parser = call_timeout)]
     shop_call_timeout: HumanDuration,
     #[arg(long, variable = env::OVERDUE_SHOP_CALLS_IN_FLIGHT_MAX, value_name = "CALLS")]
-    #[arg(default_value_t = CALLS_IN_FLIGHT_MAX, value_parser = clap::value_parser!(u16).range(1..))]
+    #[arg(default_value_t = 8, value_parser = clap::value_parser!(u16).range(1..))]
     shop_calls_in_flight_max: u16,
 }
 
 /// URL of the shop's database.
-#[derive(Debug, Clone, Default, Args)]
+#[derive(Debug, Clone, Args)]
 pub(crate) struct ShopDatabaseSettings {
     #[arg(long, variable = env::OVERDUE_SHOP_DATABASE_URL, hide_env_values = true, value_name = "URL")]
     shop_database_url: Option<SecretString>,
@@ -67,46 +67,25 @@ impl ShopDatabaseSettings {
     }
 }
 
-const CALL_TIMEOUT: Duration = Duration::from_secs(5);
-const CALLS_IN_FLIGHT_MAX: u16 = 8;
-
-impl Default for ShopSettings {
-    /// Returns settings that leave the orders in the database.
-    fn default() -> Self {
-        Self {
-            shop_file: None,
-            database: ShopDatabaseSettings::default(),
-            shop_url: None,
-            shop_key_id: "overdue".to_owned(),
-            shop_secret: None,
-            shop_secret_file: None,
-            shop_old_secret: None,
-            shop_old_secret_file: None,
-            shop_call_timeout: HumanDuration(CALL_TIMEOUT),
-            shop_calls_in_flight_max: CALLS_IN_FLIGHT_MAX,
-        }
-    }
-}
-
 impl ShopSettings {
     /// Returns the settings for orders that this file describes, in this database.
-    pub(crate) fn described_by(file: PathBuf, database: ShopDatabaseSettings) -> Self {
-        Self { shop_file: Some(file), database, ..Self::default() }
+    pub(crate) fn described_by(file: PathBuf, database: ShopDatabaseSettings) -> Result<Self, Failure> {
+        Ok(Self { shop_file: Some(file), database, ..defaults()? })
     }
 
-    /// Returns the orders in the shop's database, or `None` if they are elsewhere.
+    /// Returns the orders in the shop's database, or `None` if no shop file is set.
     pub(crate) fn tables(&self) -> Result<Option<ShopDatabase>, Failure> {
         let Some(file) = &self.shop_file else { return Ok(None) };
         if self.shop_url.is_some() {
             let both =
                 "OVERDUE_SHOP_FILE and OVERDUE_SHOP_URL are both set: orders are either in a database or in a service";
-            return Err(Failure::settings(both.to_owned()));
+            return Err(Failure::settings(both));
         }
         let settings = self.database.clone();
         let read_again: ReadUrl = Arc::new(move || settings.url().ok()?);
-        let file = ShopFile::read(file).map_err(|mistake| Failure::settings(mistake.to_string()))?;
+        let file = ShopFile::read(file).map_err(Failure::settings)?;
         let database = ShopDatabase::new(file, self.database.url()?, Some(read_again));
-        database.map(Some).map_err(|mistake| Failure::settings(mistake.to_string()))
+        database.map(Some).map_err(Failure::settings)
     }
 
     /// Returns the settings of the shop's service, or `None` if orders are in the database.
@@ -116,7 +95,7 @@ impl ShopSettings {
             (Some(url), Some(secret)) => (url, secret),
             _ => {
                 let advice = "orders in a service of the shop need both OVERDUE_SHOP_URL and OVERDUE_SHOP_SECRET";
-                return Err(Failure::settings(advice.to_owned()));
+                return Err(Failure::settings(advice));
             }
         };
         self.service_at(service_url(url, env::OVERDUE_SHOP_URL)?, secret).map(Some)

@@ -18,14 +18,6 @@ pub(crate) struct TimerSettings {
     pub(crate) keep_timers: HumanDuration,
 }
 
-impl Default for TimerSettings {
-    /// Returns settings that allow timers of every kind.
-    fn default() -> Self {
-        let kinds = TimerKinds { timer_kinds: Vec::new() };
-        Self { kinds, keep_timers: HumanDuration(SweepSettings::default().keep_timers) }
-    }
-}
-
 /// Kinds of timers that the deployment uses.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct TimerKinds {

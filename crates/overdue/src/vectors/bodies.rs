@@ -2,12 +2,14 @@ use broker::IdFields;
 use broker::wire::read_body;
 use data_encoding::BASE64;
 use order::{TimeoutId, TimeoutKind};
-use serde_json::{Value, json};
+use serde_json::json;
 
-use super::group::Group;
+use super::group::{Group, Test};
 
 /// Java object `Long` with the value 842317, in the format of `ObjectOutputStream`.
-const JAVA_LONG: &[u8] = b"\xac\xed\x00\x05sr\x00\x0ejava.lang.Long;\x8b\xe4\x90\xcc\x8f#\xdf\x02\x00\x01J\x00\x05valuexr\x00\x10java.lang.Number\x86\xac\x95\x1d\x0b\x94\xe0\x8b\x02\x00\x00xp\x00\x00\x00\x00\x00\x0c\xdaM";
+const JAVA_LONG: &[u8] = b"\xac\xed\x00\x05sr\x00\x0ejava.lang.Long;\x8b\xe4\x90\xcc\x8f#\xdf\x02\x00\x01J\
+    \x00\x05valuexr\x00\x10java.lang.Number\x86\xac\x95\x1d\x0b\x94\xe0\x8b\x02\x00\x00xp\
+    \x00\x00\x00\x00\x00\x0c\xdaM";
 
 /// `842317`, compressed by gzip.
 const GZIP: &[u8] =
@@ -47,14 +49,14 @@ pub(super) fn groups() -> Vec<Group> {
         ("an empty body", b"", "", ""),
         ("a tab within an ID", b"842\t317", "", ""),
     ];
-    let mut tests: Vec<(String, bool, Value)> =
+    let mut tests: Vec<Test> =
         cases.into_iter().map(|(comment, body, encoding, field)| test(comment, body, encoding, field)).collect();
     let many = format!(r#"{{"v":1,"orders":[{}]}}"#, vec!["1"; broker::wire::ORDERS_MAX + 1].join(","));
     tests.push(test("more than 256 orders", many.as_bytes(), "", ""));
     vec![Group { kind: "Body", tests }]
 }
 
-fn test(comment: &str, body: &[u8], encoding: &str, field: &str) -> (String, bool, Value) {
+fn test(comment: &str, body: &[u8], encoding: &str, field: &str) -> Test {
     let fields = field.parse::<IdFields>().unwrap_or_default();
     let mut test = json!({ "base64": BASE64.encode(body) });
     for (name, value) in [("content_encoding", encoding), ("id_field", field)] {

@@ -1,32 +1,30 @@
 use broker::{Event, OutgoingMessage};
-use order::{Deadline, EventKind, OrderId};
-use serde_json::value::RawValue;
+use order::EventKind::{OrderClosed, OrderExpiring, OrderPaid, PaymentLate};
+use order::{Deadline, OrderId};
+use serde_json::value::to_raw_value;
 use serde_json::{Value, json};
 
 use super::group::Group;
 
 pub(super) fn groups() -> Vec<Group> {
-    let data = [
-        (
-            EventKind::OrderClosed,
-            r#"{"amount_minor":1999,"currency":"CNY","closed_at":"2026-11-22T08:30:00Z","payment_deadline":"2026-11-22T08:30:00Z","reason":"payment timeout","actor":"worker","items":[{"sku":"tea","quantity":2}]}"#,
-        ),
-        (
-            EventKind::OrderPaid,
-            r#"{"amount_minor":1999,"currency":"CNY","paid_at":"2026-11-22T08:29:59Z","transaction_id":"4200","gateway":"wechat","actor":"worker","items":[{"sku":"tea","quantity":2}],"revived":false}"#,
-        ),
-        (
-            EventKind::OrderExpiring,
-            r#"{"amount_minor":1999,"currency":"CNY","payment_deadline":"2026-11-22T08:40:00Z","remind_before_s":600,"items":[{"sku":"tea","quantity":2}]}"#,
-        ),
-        (
-            EventKind::PaymentLate,
-            r#"{"amount_minor":1999,"currency":"CNY","transaction_id":"4200","gateway":"wechat","refund_no":"overdue-842317","reason":"the order was closed before the payment arrived"}"#,
-        ),
-    ];
-    let tests = data.into_iter().filter_map(|(kind, data)| {
+    let (items, now) = (json!([{ "sku": "tea", "quantity": 2 }]), "2026-11-22T08:30:00Z");
+    let closed = json!({
+        "closed_at": now, "payment_deadline": now, "reason": "payment timeout", "actor": "worker", "items": items,
+    });
+    let paid = json!({
+        "paid_at": "2026-11-22T08:29:59Z", "transaction_id": "4200", "gateway": "wechat", "actor": "worker",
+        "items": items, "revived": false,
+    });
+    let expiring = json!({ "payment_deadline": "2026-11-22T08:40:00Z", "remind_before_s": 600, "items": items });
+    let late = json!({
+        "transaction_id": "4200", "gateway": "wechat", "refund_no": "overdue-842317",
+        "reason": "the order was closed before the payment arrived",
+    });
+    let data = [(OrderClosed, closed), (OrderPaid, paid), (OrderExpiring, expiring), (PaymentLate, late)];
+    let tests = data.into_iter().filter_map(|(kind, mut data)| {
+        (data["amount_minor"], data["currency"]) = (json!(1999), json!("CNY"));
         let (subject, time) = (OrderId::new("订单/842317").ok()?, "2026-11-22T08:30:00.5Z".parse::<Deadline>().ok()?);
-        let data: Box<RawValue> = serde_json::from_str(data).ok()?;
+        let data = to_raw_value(&data).ok()?;
         let id = format!("{}:842317", kind.as_str());
         let event = Event {
             id: &id,

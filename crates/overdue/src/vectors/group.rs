@@ -1,7 +1,10 @@
 use serde_json::Value;
 
-/// Tests of one kind. Each has a comment, true if its input is valid, and the fields with input and output.
+/// Test: its comment, true if its input is valid, and the fields with input and output.
+pub(super) type Test = (String, bool, Value);
+
+/// Tests of one kind.
 pub(super) struct Group {
     pub(super) kind: &'static str,
-    pub(super) tests: Vec<(String, bool, Value)>,
+    pub(super) tests: Vec<Test>,
 }

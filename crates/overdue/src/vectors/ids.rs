@@ -1,8 +1,8 @@
 use data_encoding::BASE64;
 use order::{BadOrderId, OrderId};
-use serde_json::{Value, json};
+use serde_json::json;
 
-use super::group::Group;
+use super::group::{Group, Test};
 
 pub(super) fn groups() -> Vec<Group> {
     let longest = "9".repeat(OrderId::LENGTH_MAX);
@@ -43,7 +43,7 @@ pub(super) fn groups() -> Vec<Group> {
         }
         (comment.to_owned(), read.is_ok(), fields)
     };
-    let mut tests: Vec<(String, bool, Value)> = texts.into_iter().map(test).collect();
+    let mut tests: Vec<Test> = texts.into_iter().map(test).collect();
     let bytes = json!({ "base64": BASE64.encode(b"84\xff"), "fault": "not_utf8" });
     tests.push(("not UTF-8".to_owned(), false, bytes));
     vec![Group { kind: "OrderId", tests }]

@@ -16,20 +16,15 @@ pub(super) fn groups() -> Vec<Group> {
         }
     }
     let lanes = Lanes::standard(&[]);
-    let hops =
-        [0, 1_000, 9_999, 10_001, 11_000, 60_000, 1_799_999, 1_800_000, 3_600_000, 86_400_000, 3_000_000_000_u64]
-            .into_iter()
-            .map(|remaining_ms| {
-                let mut fields = json!({ "remaining_ms": remaining_ms, "margin_ms": 10_000 });
-                match lanes.choose(Duration::from_millis(remaining_ms)) {
-                    Hop::Now => fields["lane"] = json!("now"),
-                    Hop::Lane { lane, wait_ms } => {
-                        fields["lane"] = json!(lane.to_string());
-                        fields["expiration_ms"] = json!(wait_ms);
-                    }
-                }
-                ("the longest lane that the message leaves in time".to_owned(), true, fields)
-            })
-            .collect();
-    vec![Group { kind: "Shard", tests: shards }, Group { kind: "Hop", tests: hops }]
+    let hop = |remaining_ms: u64| {
+        let mut fields = json!({ "remaining_ms": remaining_ms, "margin_ms": 10_000, "lane": "now" });
+        if let Hop::Lane { lane, wait_ms } = lanes.choose(Duration::from_millis(remaining_ms)) {
+            fields["lane"] = json!(lane.to_string());
+            fields["expiration_ms"] = json!(wait_ms);
+        }
+        ("the longest lane that the message leaves in time".to_owned(), true, fields)
+    };
+    let times_ms =
+        [0, 1_000, 9_999, 10_001, 11_000, 60_000, 1_799_999, 1_800_000, 3_600_000, 86_400_000, 3_000_000_000];
+    vec![Group { kind: "Shard", tests: shards }, Group { kind: "Hop", tests: times_ms.map(hop).into() }]
 }

@@ -13,7 +13,7 @@ mod signatures;
 
 use serde_json::{Value, json};
 
-use self::group::Group;
+use self::group::{Group, Test};
 
 /// Returns the names and contents of the files in docs/vectors.
 pub(crate) fn all() -> Vec<(&'static str, String)> {
@@ -21,19 +21,22 @@ pub(crate) fn all() -> Vec<(&'static str, String)> {
         ("ids", "Valid and invalid order IDs, as `text`, or as `base64` if they are not UTF-8.", ids::groups()),
         (
             "bodies",
-            "Order IDs in messages to lanes. `base64` is the body of the message, `content_encoding` a property of it, `id_field` a setting.",
+            "Order IDs in messages to lanes. `base64` is the body of the message, `content_encoding` a property of it, \
+             `id_field` a setting.",
             bodies::groups(),
         ),
         ("lanes", "Shard of an ID, and the next lane of a message that is due after `remaining_ms`.", lanes::groups()),
         ("events", "Events of an order: the routing key, and the body that consumers receive.", events::groups()),
         (
             "signatures",
-            "Signatures of requests, responses, notifications and webhooks. Invalid ones must be refused. `now` is the receiver's time in seconds since 1970.",
+            "Signatures of requests, responses, notifications and webhooks. Invalid ones must be refused. `now` is the \
+             receiver's time in seconds since 1970.",
             signatures::groups(),
         ),
         (
             "requests",
-            "Requests of the HTTP API, in the order in which they are sent to a server with ten pieces of `tea` and no orders.",
+            "Requests of the HTTP API, in the order in which they are sent to a server with ten pieces of `tea` and no \
+             orders.",
             requests::groups(),
         ),
         (
@@ -47,24 +50,18 @@ pub(crate) fn all() -> Vec<(&'static str, String)> {
 
 fn file(notes: &str, groups: Vec<Group>) -> String {
     let mut number = 0;
-    let groups: Vec<Value> = groups
-        .into_iter()
-        .map(|group| {
-            let tests: Vec<Value> = group
-                .tests
-                .into_iter()
-                .map(|(comment, is_valid, fields)| {
-                    number += 1;
-                    let mut test = json!({ "tcId": number, "comment": comment, "result": if is_valid { "valid" } else { "invalid" } });
-                    if let (Value::Object(test), Value::Object(fields)) = (&mut test, fields) {
-                        test.extend(fields);
-                    }
-                    test
-                })
-                .collect();
-            json!({ "type": group.kind, "tests": tests })
-        })
-        .collect();
+    let mut numbered = |(comment, is_valid, mut fields): Test| {
+        number += 1;
+        fields["tcId"] = json!(number);
+        fields["comment"] = json!(comment);
+        fields["result"] = json!(if is_valid { "valid" } else { "invalid" });
+        fields
+    };
+    let as_json = |Group { kind, tests }| {
+        let tests: Value = tests.into_iter().map(&mut numbered).collect();
+        json!({ "type": kind, "tests": tests })
+    };
+    let groups: Value = groups.into_iter().map(as_json).collect();
     let file =
         json!({ "schema": "vectors.schema.json", "notes": notes, "numberOfTests": number, "testGroups": groups });
     // Serializing a JSON value cannot fail.

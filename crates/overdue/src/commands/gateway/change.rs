@@ -1,5 +1,5 @@
-//! Changes of the registered gateways. They must leave every trade that a customer can still pay at the account where it
-//! began.
+//! Changes of the registered gateways. They must leave every trade that a customer can still pay at the account where
+//! it began.
 
 use clap::ValueEnum;
 use database::Client;
@@ -82,15 +82,17 @@ pub(super) async fn forget(client: &Client, name: &str, Trades { gone, copy }: T
     };
     let places = store::table_places(client).await?;
     match (gateway.foreign_owner(&places), copy) {
-        // A snapshot of a whole server cannot be told from the original, but nobody works on it yet.
+        // A snapshot of a whole server cannot be distinguished from the original, but nobody works on it yet.
         (None, true) if Processes::new(client.clone()).all().await?.iter().any(|process| !process.is_silent()) => {
-            let advice = "processes are using this database, so it does not seem to be a copy for tests. If it is, stop them, and try again after a minute";
-            return Err(Failure::negative(advice.to_owned()));
+            let advice = "processes are using this database, so it does not seem to be a copy for tests. If it is, \
+                          stop them, and try again after a minute";
+            return Err(Failure::negative(advice));
         }
         (_, true) => {
             store::disown_gateway(client, store::gateway_of(name)).await?;
             print(format_args!(
-                "the payments at {name} that were copied with this database are never queried; the next process that starts with settings of the gateway registers its own account"
+                "the payments at {name} that were copied with this database are never queried; the next process that \
+                 starts with settings of the gateway registers its own account"
             ));
             return Ok(());
         }
@@ -100,7 +102,8 @@ pub(super) async fn forget(client: &Client, name: &str, Trades { gone, copy }: T
     if gone {
         let apart = store::give_up_gateway(client, name).await?;
         print(format_args!(
-            "an operator decides about the payments at {apart}: pending orders are parked at their deadline, and `overdue refunds list` shows the refunds"
+            "an operator decides about the payments at {apart}: pending orders are parked at their deadline, and \
+             `overdue refunds list` shows the refunds"
         ));
         return Ok(());
     }
@@ -110,7 +113,8 @@ pub(super) async fn forget(client: &Client, name: &str, Trades { gone, copy }: T
     print(match gateway.replaced_at {
         Some(_) => format!("the account {name} was deleted"),
         None => format!(
-            "the account of {name} was reset: the next process that starts with settings of the gateway registers its own"
+            "the account of {name} was reset: the next process that starts with settings of the gateway registers its \
+             own"
         ),
     });
     Ok(())
@@ -119,7 +123,9 @@ pub(super) async fn forget(client: &Client, name: &str, Trades { gone, copy }: T
 /// Returns the refusal to change a gateway whose account another database has registered.
 fn of_a_copy(name: &str, owner: &str) -> Failure {
     Failure::negative(format!(
-        "this database is a copy of {owner}, which has registered the account of {name}. If it is a copy for tests, first run `overdue gateway forget {name} --copy`. If it has replaced the other one, run `overdue topology claim`"
+        "this database is a copy of {owner}, which has registered the account of {name}. If it is a copy for tests, \
+         first run `overdue gateway forget {name} --copy`. If it has replaced the other one, run `overdue topology \
+         claim`"
     ))
 }
 
@@ -137,7 +143,8 @@ async fn keep(client: &Client, gateway: &RegisteredGateway, trades: &OpenTrades)
         refusal += &format!("A process with another account of {name} may start within 24 hours. ");
     }
     refusal += &format!(
-        "Only {account} is queried about these payments, so add its settings to the processes, as {settings}. If it cannot be queried, `overdue gateway forget '{name}' --gone` leaves the orders to an operator"
+        "Only {account} is queried about these payments, so add its settings to the processes, as {settings}. If it \
+         cannot be queried, `overdue gateway forget '{name}' --gone` leaves the orders to an operator"
     );
     Ok(Failure::negative(refusal))
 }

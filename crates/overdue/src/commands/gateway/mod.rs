@@ -3,18 +3,17 @@ mod change;
 use std::time::Duration;
 
 use clap::Subcommand;
-use comfy_table::{Table, presets};
 use payment::ProbeTrades;
 use signed::Environment;
 use store::RegisteredGateway;
 use time::format_description::well_known::Rfc3339;
 
 use self::change::Trades;
-use super::migrated_client::migrated_client;
 use super::shop_service::report;
 use crate::failure::Failure;
 use crate::gateways::signed_http_settings;
-use crate::output::print_list;
+use crate::output::{print_list, table};
+use crate::servers::migrated_client;
 use crate::settings::{DatabaseSettings, GatewayName, HttpGatewaySettings};
 
 /// Timeout of a call in `gateway verify`, which is the worker's default.
@@ -75,44 +74,38 @@ pub(crate) enum Args {
 pub(crate) async fn run(args: Args) -> Result<(), Failure> {
     match args {
         Args::List { database, json } => {
-            let gateways = store::registered_gateways(&migrated_client(&database, 1).await?).await?;
+            let gateways = store::registered_gateways(&migrated_client(&database).await?).await?;
             let if_empty =
                 "no gateway is registered: the first process that starts with settings of a gateway registers it";
+            let table = table(&["gateway", "account", "default", "since"], gateways.iter().map(row));
             print_list(&gateways, json, if_empty, table)?;
         }
         Args::Default { database, name, keep_trades } => {
-            change::set_default(&migrated_client(&database, 1).await?, name, keep_trades).await?;
+            change::set_default(&migrated_client(&database).await?, name, keep_trades).await?;
         }
         Args::Verify { gateway, unpaid, paid, refund, json } => {
             let environment = Environment::system(CALL_TIMEOUT).map_err(Failure::settings)?;
-            let Some(settings) = signed_http_settings(&gateway)? else {
-                let advice =
-                    "this command needs --http-gateway-url (OVERDUE_HTTP_GATEWAY_URL) and OVERDUE_HTTP_GATEWAY_SECRET";
-                return Err(Failure::settings(advice.to_owned()));
-            };
+            let needed =
+                "this command needs --http-gateway-url (OVERDUE_HTTP_GATEWAY_URL) and OVERDUE_HTTP_GATEWAY_SECRET";
+            let settings = signed_http_settings(&gateway)?.ok_or_else(|| Failure::settings(needed))?;
             let trades = ProbeTrades { unpaid: unpaid.as_deref(), paid: paid.as_deref(), refund: refund.as_deref() };
             let checks = payment::verify(&settings, &environment, &trades).await;
             report(&checks, json)?;
         }
         Args::Forget { database, name, trades } => {
-            change::forget(&migrated_client(&database, 1).await?, &name, trades).await?;
+            change::forget(&migrated_client(&database).await?, &name, trades).await?;
         }
     }
     Ok(())
 }
 
-fn table(gateways: &[RegisteredGateway]) -> Table {
-    let mut table = Table::new();
-    table.load_preset(presets::UTF8_HORIZONTAL_ONLY).set_header(["gateway", "account", "default", "since"]);
-    for gateway in gateways {
-        let is_default = if gateway.is_default { "yes" } else { "" };
-        let since = gateway.registered_at.format(&Rfc3339).unwrap_or_default();
-        let account = match gateway.account.as_deref() {
-            _ if gateway.is_gone => "gone: an operator decides about its payments",
-            _ if gateway.replaced_at.is_some() => "replaced: it keeps its open payments",
-            account => account.unwrap_or("registered by the next process"),
-        };
-        table.add_row([&gateway.name, account, is_default, &since]);
-    }
-    table
+fn row(gateway: &RegisteredGateway) -> [String; 4] {
+    let is_default = if gateway.is_default { "yes" } else { "" };
+    let since = gateway.registered_at.format(&Rfc3339).unwrap_or_default();
+    let account = match gateway.account.as_deref() {
+        _ if gateway.is_gone => "gone: an operator decides about its payments",
+        _ if gateway.replaced_at.is_some() => "replaced: it keeps its open payments",
+        account => account.unwrap_or("registered by the next process"),
+    };
+    [&gateway.name, account, is_default, &since].map(str::to_owned)
 }

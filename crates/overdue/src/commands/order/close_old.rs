@@ -1,10 +1,10 @@
 use clap::Args;
 use database::Client;
-use store::{Mode, OrderLocation, WATCHING};
+use store::OrderLocation;
 
-use super::super::migrated_client::migrated_client;
 use crate::failure::Failure;
 use crate::output::print;
+use crate::servers;
 use crate::settings::DatabaseSettings;
 
 /// Treatment of the stock of old orders.
@@ -21,7 +21,7 @@ pub(crate) struct OldStock {
 
 /// Lets the orders close that were overdue before the first start, or long before the switch from watching.
 pub(super) async fn close_old(database: &DatabaseSettings, stock: &OldStock) -> Result<(), Failure> {
-    match release(&migrated_client(database, 1).await?, stock).await? {
+    match release(&servers::migrated_client(database).await?, stock).await? {
         0 => print("no order was overdue before Overdue first ran on this database"),
         count => print(format_args!("the sweep will close {count} orders within a minute")),
     }
@@ -29,35 +29,28 @@ pub(super) async fn close_old(database: &DatabaseSettings, stock: &OldStock) -> 
 }
 
 async fn release(client: &Client, stock: &OldStock) -> Result<i64, Failure> {
-    if Mode::of(client).await? == Mode::Watching {
-        return Err(Failure::negative(WATCHING.to_owned()));
-    }
-    let location = store::registered_order_location(client).await?;
-    if location == Some(OrderLocation::ShopService) {
-        // Overdue has rows only for those that the sweep has reached.
-        let held = store::held_at_switch(client).await?;
-        if held > 0 && stock.without_stock {
-            let problem = "the shop's service decides about the stock: run the command without --without-stock";
-            return Err(Failure::settings(problem.to_owned()));
+    servers::refuse_watch(client).await?;
+    let refuse_flag = |reason| Failure::settings(format!("{reason}: run the command without --without-stock"));
+    match store::registered_order_location(client).await? {
+        Some(OrderLocation::ShopService) => {
+            // Overdue has rows only for those that the sweep has reached.
+            let held = store::held_at_switch(client).await?;
+            if held > 0 && stock.without_stock {
+                return Err(refuse_flag("the shop's service decides about the stock"));
+            }
+            Ok(store::close_held_orders(client, true).await?.max(held))
         }
-        return Ok(store::close_held_orders(client, true).await?.max(held));
-    }
-    if matches!(location, Some(OrderLocation::ShopTables(_))) {
-        return match stock.without_stock {
-            true => Err(Failure::settings(
-                "the shop file defines what a close changes: run the command without --without-stock".to_owned(),
-            )),
-            false => store::close_held_shop_orders(client).await?.ok_or_else(|| {
-                let advice = "wait until the log of `overdue run` has reported their number, and try again";
-                Failure::negative(format!("Overdue has not read all orders of the shop yet: {advice}"))
-            }),
-        };
-    }
-    match stock.with_stock || stock.without_stock {
-        true => Ok(store::close_held_orders(client, stock.with_stock).await?),
-        false => Err(Failure::settings(
-            "choose --with-stock if the stock of these orders is reserved in this database, or --without-stock if it is not"
-                .to_owned(),
+        Some(OrderLocation::ShopTables(_)) if stock.without_stock => {
+            Err(refuse_flag("the shop file defines what a close changes"))
+        }
+        Some(OrderLocation::ShopTables(_)) => store::close_held_shop_orders(client).await?.ok_or_else(|| {
+            let advice = "wait until the log of `overdue run` has reported their number, and try again";
+            Failure::negative(format!("Overdue has not read all orders of the shop yet: {advice}"))
+        }),
+        _ if stock.with_stock || stock.without_stock => Ok(store::close_held_orders(client, stock.with_stock).await?),
+        _ => Err(Failure::settings(
+            "choose --with-stock if the stock of these orders is reserved in this database, or --without-stock if it \
+             is not",
         )),
     }
 }

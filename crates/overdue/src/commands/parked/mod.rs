@@ -7,15 +7,15 @@ use std::io::{IsTerminal, Write, stderr, stdin};
 
 use broker::Publisher;
 use clap::Subcommand;
+use database::Purpose;
 use order::ParkReason;
 use store::{PARKED_RETENTION, ParkedState, ParkedTable};
 use tokio_util::sync::CancellationToken;
 use worker::{BulkProgress, ParkedRecorder, RequeueResult};
 
 use self::selection::Selection;
-use super::migrated_client::migrated_client;
 use crate::failure::Failure;
-use crate::output::{print, print_json, print_to_stderr};
+use crate::output::{print, print_to_stderr};
 use crate::ownership;
 use crate::servers;
 use crate::settings::{BrokerSettings, DatabaseSettings};
@@ -93,9 +93,18 @@ pub(crate) struct Servers {
 pub(crate) async fn run(args: Args) -> Result<(), Failure> {
     match args {
         Args::List { servers, selection, limit, dropped, json } => {
-            let table = servers.table().await?;
-            let state = if dropped { ParkedState::Dropped } else { ParkedState::Held };
-            list(&table, &selection, state, limit.into(), json).await
+            let (table, filter) = (servers.table().await?, selection.filter());
+            let (state, if_empty) = match dropped {
+                true => (ParkedState::Dropped, "nothing was dropped"),
+                false => (ParkedState::Held, "nothing is parked"),
+            };
+            view::list(&table.page(&filter, state, (0, i64::MAX), limit.into()).await?, json, if_empty)?;
+            let (count, _) = table.count(&filter, state).await?;
+            if count > limit.into() {
+                let advice = "--limit prints more, `overdue parked groups` counts them by reason";
+                print_to_stderr(format_args!("this list has {limit} of {count} messages; {advice}"));
+            }
+            Ok(())
         }
         Args::Groups { servers, json } => view::groups(&servers.table().await?.groups().await?, json),
         Args::Show { servers, id, json } => {
@@ -125,7 +134,8 @@ impl Servers {
     /// Returns the table of parked messages, after moving the messages of the parked queue into it: there may be no
     /// worker that does so.
     async fn table(&self) -> Result<ParkedTable, Failure> {
-        let client = migrated_client(&self.database, 2).await?;
+        servers::migrated_database(&self.database).await?;
+        let client = servers::client(&self.database, 2, Purpose::Shop)?;
         let table = ParkedTable::new(client.clone());
         if self.broker.is_set() {
             let broker = servers::unprobed_broker(&self.broker, "parked")?;
@@ -152,31 +162,6 @@ fn report(count: u64, change: &str, state_before: &str) -> Result<(), Failure> {
     Ok(())
 }
 
-async fn list(
-    table: &ParkedTable,
-    selection: &Selection,
-    state: ParkedState,
-    limit: i64,
-    json: bool,
-) -> Result<(), Failure> {
-    let filter = selection.filter();
-    let rows = table.page(&filter, state, (0, i64::MAX), limit).await?;
-    if json {
-        print_json(&rows.iter().map(view::row_as_json).collect::<Vec<_>>())?;
-    } else if rows.is_empty() {
-        print(if state == ParkedState::Held { "nothing is parked" } else { "nothing was dropped" });
-    } else {
-        print(view::table(&rows));
-    }
-    let (count, _) = table.count(&filter, state).await?;
-    if count > limit {
-        print_to_stderr(format_args!(
-            "this list has {limit} of {count} messages; --limit prints more, `overdue parked groups` counts them by reason"
-        ));
-    }
-    Ok(())
-}
-
 /// Requeues the selected messages. Those of a kind that this version does not support stay parked.
 async fn requeue(table: &ParkedTable, mut publisher: Publisher, selection: &Selection) -> Result<(), Failure> {
     let selected = selection.select(table, ParkedState::Held).await?;
@@ -191,7 +176,7 @@ async fn requeue(table: &ParkedTable, mut publisher: Publisher, selection: &Sele
         let advice = ParkReason::UnknownKind.advice();
         return Err(Failure::negative(format!("some messages stay parked, because {kind}. {advice}")));
     }
-    if count == 0 { report(0, "", "is parked") } else { Ok(()) }
+    if count == 0 { Err(Failure::negative("no such message is parked")) } else { Ok(()) }
 }
 
 async fn drop_selected(table: &ParkedTable, selection: &Selection, yes: bool) -> Result<(), Failure> {

@@ -41,8 +41,9 @@ impl Selection {
         let texts = [reason, order, endpoint, event];
         let has_condition = !ids.is_empty() || texts.iter().any(|text| text.is_some());
         if !has_condition && newer_than.is_none() && older_than.is_none() && !all {
-            let advice = "select messages by number, --reason, --order, --endpoint, --event, --newer-than or --older-than, or all with --all";
-            return Err(Failure::settings(advice.to_owned()));
+            let advice = "select messages by number, --reason, --order, --endpoint, --event, --newer-than or \
+                          --older-than, or all with --all";
+            return Err(Failure::settings(advice));
         }
         Ok(())
     }
@@ -70,7 +71,8 @@ impl Selection {
 
 /// Accepts the ID of an order or the name of a timer.
 fn order_or_timer(text: &str) -> Result<String, String> {
-    let is_timer = text.parse::<TimerId>().is_ok();
-    let order = OrderId::new(text).map(drop).map_err(|error| error.to_string());
-    if is_timer { Ok(()) } else { order }.map(|()| text.to_owned())
+    if text.parse::<TimerId>().is_err() {
+        OrderId::new(text).map_err(|error| error.to_string())?;
+    }
+    Ok(text.to_owned())
 }

@@ -25,10 +25,10 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
-    drop(servers::migrated_database(&args.scope.database).await?);
+    servers::migrated_database(&args.scope.database).await?;
     let Some(report) = watch_report::make(&args.scope, args.since.map(|since| since.0), args.limit).await? else {
         let advice = "Overdue has never watched on this database: start its processes with OVERDUE_WATCH=true";
-        return Err(Failure::negative(advice.to_owned()));
+        return Err(Failure::negative(advice));
     };
     if args.json {
         print_json(&report)?;
@@ -37,7 +37,7 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     }
     match report.obstacles.len() {
         0 => Ok(()),
-        1 => Err(Failure::negative("1 finding speaks against switching over".to_owned())),
+        1 => Err(Failure::negative("1 finding speaks against switching over")),
         count => Err(Failure::negative(format!("{count} findings speak against switching over"))),
     }
 }

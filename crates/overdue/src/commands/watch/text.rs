@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use comfy_table::{Table, presets};
 use console::{duration, number};
 use finding::Finding;
 use order::Deadline;
@@ -10,7 +9,7 @@ use store::{Comparison, Delays, KnownTrades, OrderGroup, WatchedOrder};
 use time::OffsetDateTime;
 use watch::{PendingOrders, Report, StockSample};
 
-use crate::output::escape;
+use crate::output::{escape, plain_table};
 
 /// Returns the lines of a report.
 pub(crate) fn lines(report: &Report) -> Vec<String> {
@@ -100,7 +99,7 @@ fn stock(sample: &StockSample) -> String {
         StockSample::Changes(changes) => {
             let rows =
                 changes.iter().map(|one| [&one.order, &one.row, &one.column, &one.change].map(|text| escape(text)));
-            format!("closes would make these changes:\n{}", table(&["order", "row", "column", "change"], rows))
+            format!("closes would make these changes:\n{}", plain_table(&["order", "row", "column", "change"], rows))
         }
         StockSample::NoOrders => "no order is pending, so there is no sample".to_owned(),
         StockSample::InService => "your service changes the stock: test it with `overdue shop verify`".to_owned(),
@@ -146,7 +145,7 @@ fn group(group: &OrderGroup, fate: &str) -> Option<String> {
     });
     let mut text = format!("{} {fate}", number(group.count));
     if !group.orders.is_empty() {
-        text += &format!("\n{}", table(&["order", "deadline", "in your shop", ""], rows));
+        text += &format!("\n{}", plain_table(&["order", "deadline", "in your shop", ""], rows));
     }
     if let more @ 1.. = group.count - i64::try_from(group.orders.len()).unwrap_or(i64::MAX) {
         text += &format!("\n and {} more, which --limit lists", number(more));
@@ -162,17 +161,8 @@ fn details(order: &WatchedOrder) -> String {
     let trade =
         order.gateway.as_ref().zip(order.trade_no.as_ref()).map(|(gateway, no)| format!("{gateway} trade {no}"));
     let transaction = order.transaction_id.as_ref().map(|id| format!("transaction {id}"));
-    [paid_at, late, amount, trade, transaction, order.problem.clone()]
-        .into_iter()
-        .flatten()
-        .collect::<Vec<_>>()
-        .join(", ")
-}
-
-fn table(header: &[&str], rows: impl Iterator<Item = [String; 4]>) -> Table {
-    let mut table = Table::new();
-    table.load_preset(presets::NOTHING).set_header(header).add_rows(rows);
-    table
+    let details = [paid_at, late, amount, trade, transaction, order.problem.clone()];
+    details.into_iter().flatten().collect::<Vec<_>>().join(", ")
 }
 
 fn orders(count: impl Into<i128>) -> String {
@@ -187,5 +177,5 @@ fn seconds(seconds: f64) -> String {
 }
 
 fn time(at: OffsetDateTime) -> String {
-    Deadline::at(at.replace_nanosecond(0).unwrap_or(at)).to_string()
+    Deadline::at(at.truncate_to_second()).to_string()
 }

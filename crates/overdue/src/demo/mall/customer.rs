@@ -22,8 +22,8 @@ pub(super) struct Customer {
     pub(super) thinking_time: Duration,
 }
 
-/// Time after which a customer who pays late looks again whether the order is closed.
-const LOOK_EVERY: Duration = Duration::from_millis(300);
+/// Time after which a customer who pays late checks again whether the order is closed.
+const POLL_EVERY: Duration = Duration::from_millis(300);
 
 impl Customer {
     /// Waits, and then pays, cancels or does nothing.
@@ -72,7 +72,7 @@ impl Customer {
     /// could close it.
     async fn pay_after_close(&self) -> Result<VisitOutcome, Failure> {
         while self.mall.is_waiting(self.id).await? {
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_EVERY).await;
         }
         self.open_trade();
         self.gateway.ledger().pay(&self.order.number);

@@ -12,7 +12,6 @@ use tokio::sync::mpsc::UnboundedReceiver;
 use super::customer::Customer;
 use crate::demo::customer_mix::{THINKING_TIME_MAX, behaviour};
 use crate::demo::gateway::DemoGateway;
-use crate::demo::report::signed;
 use crate::demo::visits::{DemoShop, Visit, VisitCounts};
 use crate::failure::Failure;
 
@@ -44,14 +43,14 @@ impl DemoShop for MallShop {
         Ok(Counts { pending: waiting, paid, cancelled, closed, refunded: 0 })
     }
 
-    /// Returns true if no order waits, also as Overdue knows it, no trade can be paid, and late payments are refunded.
+    /// Returns true if no order waits, also in Overdue's copy, no trade can be paid, and late payments are refunded.
     async fn is_settled(&self, _: &VisitCounts) -> Result<bool, Failure> {
         let (counts, ledger) = (self.counts().await?, self.gateway.counts());
-        if counts.pending > 0 || ledger.open > 0 || signed(ledger.paid) != counts.paid {
+        if counts.pending > 0 || ledger.open > 0 || ledger.paid != counts.paid {
             return Ok(false);
         }
-        let known = shop::counts(&mut *self.overdue.get().await?, "").await?;
-        Ok(known.pending == 0 && known.refunded >= signed(ledger.refunded))
+        let copy = shop::counts(&mut *self.overdue.get().await?, "").await?;
+        Ok(copy.pending == 0 && copy.refunded >= ledger.refunded)
     }
 }
 

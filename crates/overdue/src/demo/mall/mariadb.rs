@@ -49,7 +49,9 @@ impl PrivateMariaDb {
     pub(super) async fn start() -> Result<Self, Failure> {
         if let Some(program) = missing_program(&std::env::var("PATH").unwrap_or_default()) {
             return Err(Failure::settings(format!(
-                "{program} is missing, but the shop's tables need it: install MariaDB (Debian: `sudo apt-get install mariadb-server-core mariadb-client-core`), or set OVERDUE_SHOP_DATABASE_URL to an empty MySQL or MariaDB database"
+                "{program} is missing, but the shop's tables need it: install MariaDB (Debian: `sudo apt-get install \
+                 mariadb-server-core mariadb-client-core`), or set OVERDUE_SHOP_DATABASE_URL to an empty MySQL or \
+                 MariaDB database"
             )));
         }
         let folder = std::env::temp_dir().join(format!("overdue-mariadb-{}", uuid::Uuid::now_v7().simple()));
@@ -100,7 +102,7 @@ impl PrivateMariaDb {
 
 /// Returns a program that is neither in the folders of `path` nor in /usr/sbin.
 fn missing_program(path: &str) -> Option<&'static str> {
-    let is_there =
+    let is_installed =
         |program: &str| path.split(':').chain(["/usr/sbin"]).any(|folder| Path::new(folder).join(program).exists());
-    PROGRAMS.into_iter().find(|program| !is_there(program))
+    PROGRAMS.into_iter().find(|program| !is_installed(program))
 }

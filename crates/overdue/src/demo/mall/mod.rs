@@ -49,12 +49,10 @@ Create others for this shop (`make demo SHOP=mall` does that):
 /// Starts a MariaDB unless the settings name a database, opens the shop there, and reports what has become of its
 /// orders.
 pub(super) async fn play(args: &Args) -> Result<Report, Failure> {
-    let server = setup::check(&args.database, &args.broker, args.anywhere).await?;
+    let server = setup::check(args).await?;
     let url = args.shop_database.url()?;
-    if let Some(url) = &url
-        && !args.anywhere
-    {
-        setup::refuse_other_machine(url.is_local(), &url.address())?;
+    if let Some(url) = &url {
+        setup::refuse_other_machine(args, url.is_local(), &url.address())?;
     }
     refuse_other_shop(&args.database).await?;
     if url.is_some() {
@@ -70,9 +68,8 @@ pub(super) async fn play(args: &Args) -> Result<Report, Failure> {
 /// Creates the tables of the shop in this database, and deletes them at the end.
 async fn play_at(args: &Args, server: &Broker, database: ShopDatabaseSettings) -> Result<Report, Failure> {
     let url = database.url()?.ok_or_else(|| anyhow::anyhow!("the database of the shop has no URL"))?;
-    let unreachable = |error| anyhow::anyhow!("cannot connect to {}: {error}", url.address());
-    let mall =
-        Mall::connect(url.options()).await.map_err(|error| Failure::new(Kind::Unreachable, unreachable(error)))?;
+    let unreachable = |error| Failure::new(Kind::Unreachable, format!("cannot connect to {}: {error}", url.address()));
+    let mall = Mall::connect(url.options()).await.map_err(unreachable)?;
     if !mall.is_empty().await? {
         return Err(Failure::settings(format!(
             "{} has tables: name an empty database, because the demo creates tables and deletes them at the end",
@@ -99,7 +96,7 @@ async fn sell(args: &Args, server: &Broker, database: ShopDatabaseSettings, mall
     mall.open(&opening).await?;
     let gateway = Arc::new(DemoGateway::start(NEEDS).await?);
     let shop_file = gateway.file("mall.toml", &shop_file::text())?;
-    let settings = ShopSettings::described_by(shop_file, database);
+    let settings = ShopSettings::described_by(shop_file, database)?;
     let deployment = Deployment::start(args, server, &gateway, settings).await?;
     wait_for_search(&args.database).await?;
     let overdue = servers::pool(&args.database, 1, Purpose::Shop)?;
@@ -108,8 +105,8 @@ async fn sell(args: &Args, server: &Broker, database: ShopDatabaseSettings, mall
         false => serve(args, shop, arrivals, deployment).await?,
         true => watch::play(shop, arrivals, deployment).await?,
     };
-    // The orders are deleted with the shop, so the next process may have its orders elsewhere.
-    store::reset_order_location(&servers::client(&args.database, 1, Purpose::Shop)?, true).await?;
+    // The orders are deleted with the shop, so the next process may use another location of orders.
+    store::reset_order_location(&servers::single_client(&args.database)?, true).await?;
     Ok(report)
 }
 
@@ -126,7 +123,7 @@ async fn serve(args: &Args, shop: MallShop, arrivals: Arrivals, deployment: Depl
         visits,
         opening: *opening,
         tables: mall.reconcile(opening, shop_file::TIMEOUTS).await?,
-        trades: gateway.ledger().trades().into_iter().map(|(number, trade)| (number, trade.state)).collect(),
+        trades: gateway.trade_states(),
         hooks: gateway.hooks(),
         audit: audit(&args.database).await?,
     };
@@ -135,19 +132,20 @@ async fn serve(args: &Args, shop: MallShop, arrivals: Arrivals, deployment: Depl
 
 /// Fails if this database of Overdue has the orders of another shop.
 async fn refuse_other_shop(settings: &DatabaseSettings) -> Result<(), Failure> {
-    let client = servers::client(settings, 1, Purpose::Shop)?;
+    let client = servers::single_client(settings)?;
     match store::order_location_conflict(&client, OrderLocation::ShopService).await? {
         Some(LocationConflict::Registered(OrderLocation::Database)) => {
-            let text = "Overdue's database has the orders of another shop, and a shop with tables of its own needs a database and a virtual host of its own";
-            Err(Failure::settings(text.to_owned()).with_advice(SEPARATE_ADVICE))
+            let text = "Overdue's database has the orders of another shop, and a shop with tables of its own needs a \
+                        database and a virtual host of its own";
+            Err(Failure::settings(text).with_advice(SEPARATE_ADVICE))
         }
         _ => Ok(()),
     }
 }
 
-/// Waits until Overdue looks for new orders. It would leave orders alone that were overdue before.
+/// Waits until Overdue searches for new orders. It would leave orders alone that were overdue before.
 async fn wait_for_search(settings: &DatabaseSettings) -> Result<(), Failure> {
-    let search = ShopSearch::new(servers::client(settings, 1, Purpose::Shop)?);
+    let search = ShopSearch::new(servers::single_client(settings)?);
     while search.state().await?.position.is_none() {
         tokio::time::sleep(Duration::from_millis(100)).await;
     }

@@ -4,10 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_sim::{HookCounts, State};
-use mall_sim::{Opening, Reconciliation};
+use mall_sim::{Counts, Opening, Reconciliation};
 use store::Audit;
 
-use crate::demo::report::{audit_fault, audit_lines, exceptions, found, signed, verdict};
+use crate::demo::report::{audit_fault, audit_lines, exceptions, found, verdict};
 use crate::demo::visits::VisitCounts;
 
 /// Maximum time from a deadline to the close, in seconds. The shop's times have no fractions.
@@ -28,31 +28,20 @@ impl Outcome {
     /// Formats a summary of at most twenty lines.
     pub(super) fn summary(&self) -> Vec<String> {
         let Self { visits, tables, hooks, audit, .. } = self;
-        let counts = tables.counts;
+        let (Counts { waiting, paid, cancelled, closed }, missed) = (tables.counts, hooks.events);
         let latest = tables.closed_after_s.map_or(0, |(_, latest)| latest);
         let mut lines = vec![
-            format!("{} orders", counts.waiting + counts.paid + counts.cancelled + counts.closed),
-            format!(
-                "{:7} paid at Alipay; the shop had missed {} payments, which Overdue has reported",
-                counts.paid, hooks.events
-            ),
-            format!("{:7} cancelled", counts.cancelled),
-            format!("{:7} closed unpaid, at most {latest} s after their deadline", counts.closed),
+            format!("{} orders", waiting + paid + cancelled + closed),
+            format!("{paid:7} paid at Alipay; the shop had missed {missed} payments, which Overdue has reported"),
+            format!("{cancelled:7} cancelled"),
+            format!("{closed:7} closed unpaid, at most {latest} s after their deadline"),
         ];
-        lines.extend(exceptions(counts.waiting, visits.too_late));
-        lines.push(format!(
-            "Money: {}; {} payments of closed orders were refunded",
-            verdict(self.is_money_exact()),
-            self.trades_in(State::Refunded).count()
-        ));
-        lines.push(format!(
-            "Stock: {}; {} before = {} now + {} sold; {} reserved",
-            verdict(self.is_stock_exact()),
-            self.stock_before(),
-            tables.stock,
-            tables.sold,
-            tables.reserved
-        ));
+        lines.extend(exceptions(waiting, visits.too_late));
+        let (money, refunded) = (verdict(self.is_money_exact()), self.trades_in(State::Refunded).count());
+        lines.push(format!("Money: {money}; {refunded} payments of closed orders were refunded"));
+        let (exact, before) = (verdict(self.is_stock_exact()), self.stock_before());
+        let Reconciliation { stock, sold, reserved, .. } = tables;
+        lines.push(format!("Stock: {exact}; {before} before = {stock} now + {sold} sold; {reserved} reserved"));
         let are_returned = tables.wrong_points == 0 && tables.wrong_coupons == 0;
         lines.push(format!("Points and coupons: {}; those of unpaid orders are returned", verdict(are_returned)));
         lines.extend(audit_lines(audit));
@@ -65,6 +54,7 @@ impl Outcome {
         let counts = tables.counts;
         let (earliest, latest) = tables.closed_after_s.unwrap_or_default();
         let missed = counts.paid - visits.paid_in_shop;
+        let HookCounts { events, refused, .. } = *hooks;
         found([
             (counts.waiting > 0, format!("{} orders still wait", counts.waiting)),
             (!self.is_money_exact(), "the trades at Alipay do not match the paid orders".to_owned()),
@@ -78,10 +68,9 @@ impl Outcome {
             (earliest < 0, format!("an order was closed {} s before its deadline", -earliest)),
             (latest > CLOSED_WITHIN_S, format!("an order was closed {latest} s after its deadline")),
             (
-                signed(hooks.events) < missed || hooks.refused > 0,
+                (events as i64) < missed || refused > 0,
                 format!(
-                    "the shop has missed {missed} payments, {} were reported, {} webhooks were refused",
-                    hooks.events, hooks.refused
+                    "the shop has missed {missed} payments, {events} were reported, {refused} webhooks were refused"
                 ),
             ),
             audit_fault(audit),
@@ -110,13 +99,11 @@ impl Outcome {
 
 #[cfg(test)]
 mod tests {
-    use mall_sim::Counts;
-
     use super::*;
     use crate::demo::report;
 
-    /// Returns the data of a demo without faults. Of six orders one is paid, another one is paid while the shop hears
-    /// nothing, one is cancelled, one is paid after its close, and the others close.
+    /// Returns the data of a demo without faults. Of six orders one is paid, another one is paid while the shop gets no
+    /// notification, one is cancelled, one is paid after its close, and the others close.
     fn faultless() -> Outcome {
         let trades = [("1", State::Paid), ("2", State::Paid), ("3", State::Refunded), ("4", State::Closed)];
         Outcome {

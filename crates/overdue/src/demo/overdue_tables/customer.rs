@@ -54,8 +54,8 @@ pub(super) struct Customer {
     pub(super) trades: Vec<Trade>,
 }
 
-/// Time after which a customer who pays late looks again whether the order is closed.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// Time after which a customer who pays late checks again whether the order is closed.
+const POLL_EVERY: Duration = Duration::from_millis(500);
 
 impl Customer {
     /// Creates the order and its trades.
@@ -121,7 +121,7 @@ impl Customer {
         tokio::time::sleep(self.order.payment_timeout).await;
         let NewOrder { id, amount_minor, currency, .. } = &self.order;
         while shop::show(&mut *self.pool.get().await?, id).await?.status == OrderStatus::Pending.as_str() {
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_EVERY).await;
         }
         self.gateway.ledger().open(id.as_str(), *amount_minor, currency);
         self.gateway.ledger().pay(id.as_str());

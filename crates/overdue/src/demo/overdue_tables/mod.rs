@@ -16,7 +16,7 @@ use super::report::Report;
 use super::{setup, visits};
 use crate::failure::Failure;
 use crate::servers;
-use crate::settings::ShopSettings;
+use crate::settings::defaults;
 
 /// The shop's own service passes reminders on to customers. Orders last seconds, so Overdue waits as briefly before it
 /// queries a trade again that a gateway does not have.
@@ -25,9 +25,9 @@ const NEEDS: Needs =
 
 /// Opens the shop, and reports what has become of its orders.
 pub(super) async fn play(args: &Args) -> Result<Report, Failure> {
-    let server = setup::check(&args.database, &args.broker, args.anywhere).await?;
+    let server = setup::check(args).await?;
     let gateway = DemoGateway::start(NEEDS).await?;
-    let deployment = Deployment::start(args, &server, &gateway, ShopSettings::default()).await?;
+    let deployment = Deployment::start(args, &server, &gateway, defaults()?).await?;
     let pool = servers::pool(&args.database, CONNECTIONS, Purpose::Shop)?;
     let arrivals = Arrivals::of(args.orders);
     let demo_shop = OverdueShop::open(pool, gateway, arrivals, args.skus).await?;

@@ -13,7 +13,6 @@ use super::customer::{Customer, Delay, trades};
 use crate::demo::arrivals::Arrivals;
 use crate::demo::customer_mix::{Behaviour, THINKING_TIME_MAX, behaviour, timeout_s};
 use crate::demo::gateway::{DemoGateway, LedgerCounts};
-use crate::demo::report::signed;
 use crate::demo::visits::{DemoShop, Visit, VisitCounts};
 use crate::failure::Failure;
 
@@ -45,14 +44,14 @@ impl DemoShop for OverdueShop {
     /// Returns true if no order is pending, no trade can be paid, and each surplus payment is refunded.
     async fn is_settled(&self, visits: &VisitCounts) -> Result<bool, Failure> {
         let (counts, ledger) = (self.counts().await?, self.gateway.counts());
-        let is_refunded = counts.refunded >= signed(ledger.refunds);
+        let is_refunded = counts.refunded >= ledger.refunds;
         Ok(counts.pending == 0 && ledger.open == 0 && is_refunded && match_orders(visits, counts, ledger))
     }
 }
 
 /// Returns true if each paid order has exactly one payment, either in the shop or at a gateway.
 pub(super) fn match_orders(visits: &VisitCounts, counts: Counts, ledger: LedgerCounts) -> bool {
-    counts.paid == visits.paid_in_shop + signed(ledger.paid) && ledger.refunded == ledger.refunds
+    counts.paid == visits.paid_in_shop + ledger.paid && ledger.refunded == ledger.refunds
 }
 
 impl OverdueShop {

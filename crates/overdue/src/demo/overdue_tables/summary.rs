@@ -1,7 +1,7 @@
 //! Summary of the demo, and the faults that it has found.
 
 use gateway_sim::HookCounts;
-use shop::{Stock, Summary};
+use shop::{Counts, Stock, Summary};
 use store::Audit;
 
 use super::overdue_shop::match_orders;
@@ -26,40 +26,24 @@ impl Outcome {
     /// Formats a summary of at most twenty lines.
     pub(super) fn summary(&self) -> Vec<String> {
         let Self { visits, orders, ledger, stock_before, stock_after, revived, hooks, audit } = self;
-        let counts = orders.counts;
-        let created = counts.pending + counts.paid + counts.cancelled + counts.closed;
+        let (Counts { pending, paid, cancelled, closed, .. }, sold) = (orders.counts, orders.sold);
         let (p50, p99) = (orders.lateness.p50.as_millis(), orders.lateness.p99.as_millis());
         let mut lines = vec![
-            format!("{created} orders"),
-            format!(
-                "{:7} paid, {} of them at WeChat Pay or Alipay, which Overdue has queried",
-                counts.paid, ledger.paid
-            ),
-            format!("{:7} cancelled", counts.cancelled),
-            format!("{:7} closed unpaid, {p50} ms (p50) and {p99} ms (p99) after their deadline", counts.closed),
+            format!("{} orders", pending + paid + cancelled + closed),
+            format!("{paid:7} paid, {} of them at WeChat Pay or Alipay, which Overdue has queried", ledger.paid),
+            format!("{cancelled:7} cancelled"),
+            format!("{closed:7} closed unpaid, {p50} ms (p50) and {p99} ms (p99) after their deadline"),
         ];
-        lines.extend(exceptions(counts.pending, visits.too_late));
-        lines.push(format!(
-            "Money: {}; {} payments of cancelled or twice-paid orders were refunded",
-            verdict(self.is_money_exact()),
-            ledger.refunded
-        ));
-        lines.push(format!(
-            "Stock: {}; {} before = {} available + {} reserved + {} sold",
-            verdict(self.is_stock_exact()),
-            stock_before.available,
-            stock_after.available,
-            stock_after.reserved,
-            orders.sold
-        ));
-        lines.push(format!(
-            "Reminders: {} received by webhook before the deadline; {} customers paid after theirs",
-            hooks.events, visits.paid_after_reminder
-        ));
-        lines.push(format!(
-            "Late payments: {} customers paid after the close; {revived} of their orders were revived",
-            visits.paid_late
-        ));
+        lines.extend(exceptions(pending, visits.too_late));
+        let (money, stock) = (verdict(self.is_money_exact()), verdict(self.is_stock_exact()));
+        let (before, Stock { available, reserved }) = (stock_before.available, stock_after);
+        let (hooks, after, late) = (hooks.events, visits.paid_after_reminder, visits.paid_late);
+        lines.extend([
+            format!("Money: {money}; {} payments of cancelled or twice-paid orders were refunded", ledger.refunded),
+            format!("Stock: {stock}; {before} before = {available} available + {reserved} reserved + {sold} sold"),
+            format!("Reminders: {hooks} received by webhook before the deadline; {after} customers paid after theirs"),
+            format!("Late payments: {late} customers paid after the close; {revived} of their orders were revived"),
+        ]);
         lines.extend(audit_lines(audit));
         lines
     }
@@ -89,7 +73,6 @@ impl Outcome {
 
 #[cfg(test)]
 mod tests {
-    use shop::Counts;
     use store::Check;
 
     use super::*;

@@ -6,19 +6,15 @@ use tokio_util::sync::CancellationToken;
 use trace::Throttle;
 use worker::Gateways;
 
-/// Time between two looks at the registered accounts. A gateway must report twice within 30 s that it has no such trade
-/// before an order closes, so a process never closes one on the word of an account that was replaced.
+/// Time between two readings of the registered accounts. A gateway must report twice within 30 s that it has no such
+/// trade before an order closes, so a process never closes one on the report of an account that was replaced.
 const INTERVAL: Duration = Duration::from_secs(5);
 
 /// Keeps the gateways of this process in line with the registered accounts, which operators and other processes may
 /// change while it runs.
 pub(super) async fn follow(client: Client, gateways: Gateways, shutdown: CancellationToken) {
     let (warnings, mut places) = (Throttle::default(), None);
-    loop {
-        tokio::select! {
-            () = tokio::time::sleep(INTERVAL) => {}
-            () = shutdown.cancelled() => return,
-        }
+    while shutdown.run_until_cancelled(tokio::time::sleep(INTERVAL)).await.is_some() {
         if let Err(error) = assign(&client, &gateways, &mut places).await
             && let Some(more) = warnings.lets_through("accounts")
         {

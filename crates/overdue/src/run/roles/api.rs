@@ -1,7 +1,7 @@
 use std::sync::Arc;
 
 use api::{OrderService, Replica};
-use database::Purpose;
+use database::{Purpose, SqlxPool};
 use store::{Refunds, Trades};
 use worker::{Notifications, PassiveClose};
 
@@ -20,7 +20,8 @@ pub(super) fn service(context: &mut Context<'_>, stores: &Stores, port: &Port) -
     let pool = servers::pool(database, CONNECTIONS, Purpose::Clients)?;
     let counted = pool.clone();
     context.samples.add_pool("orders", move || counted.state());
-    let replica = port.read_database.as_ref().map(|url| servers::pool_at(url, database, CONNECTIONS, Purpose::Replica));
+    let replica_settings = database.pool(CONNECTIONS, Purpose::Replica);
+    let replica = port.read_database.as_ref().map(|url| SqlxPool::new(url, &replica_settings));
     let Stores { client, orders, timers } = stores.clone();
     let gateways = context.gateways.clone();
     Ok(OrderService {

@@ -18,7 +18,7 @@ use crate::{servers, watch_report};
 /// Connections of the console per database driver.
 const CONNECTIONS: usize = 2;
 
-/// Time allowed for a statement of the console: a person waits for the page.
+/// Time allowed for a statement of the console: an operator waits for the page.
 const STATEMENT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Prepares the role that serves the console. `actions` runs what operators start there; the process waits for it
@@ -30,7 +30,11 @@ pub(super) fn pages(
     actions: TaskTracker,
 ) -> Result<api::Router, Failure> {
     let settings = context.settings;
-    let broker = context.console_broker.clone();
+    // The console also shows a broker that no role of this process uses. It need not answer.
+    let broker = match context.broker.clone() {
+        None if settings.broker.is_set() => Some(servers::unprobed_broker(&settings.broker, "console")?),
+        broker => broker,
+    };
     let bounded = settings.database.within(STATEMENT_TIMEOUT);
     let management = context.http.management.management()?.zip(broker.as_ref().map(|broker| broker.vhost().to_owned()));
     Ok(console::router(console::Context {
@@ -61,7 +65,7 @@ impl CheckRunner for Checks {
     }
 
     async fn audit(&self) -> Result<String, String> {
-        let client = servers::client(&self.0.database, 1, Purpose::Shop).map_err(|failure| failure.to_string())?;
+        let client = servers::single_client(&self.0.database).map_err(|failure| failure.to_string())?;
         let audit = store::audit(&client, GRACE).await.map_err(|error| error.to_string())?;
         serde_json::to_string(&audit).map_err(|error| error.to_string())
     }

@@ -14,22 +14,23 @@ use std::time::Duration;
 
 use ::webhook::EndpointStates;
 use ::worker::send_reminders;
-use anyhow::anyhow;
 use database::{Client, Purpose};
+use futures_util::FutureExt as _;
 use store::{Mode, Reminders};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::{AbortOnDropHandle, TaskTracker};
 
 use self::own_tables::warn_of_findings;
 use super::background_task::BackgroundTask;
-use super::context::{Context, Served};
+use super::context::Context;
 use super::heartbeat::{HeartbeatSource, HeartbeatWriter};
 use super::http::{self, Pages};
 use super::metrics::RoleMetrics;
-use super::requirements::BrokerRequirements;
-use super::server_wait::retry_during_outage;
+use super::port::Port;
+use super::requirements::{BrokerRequirements, check_servers};
+use super::server_wait::{respond_during, retry_during_outage};
 use super::stores::Stores;
-use super::tasks::{BrokerTasks, Tasks};
+use super::tasks::Tasks;
 use super::{late_payments, mode};
 use crate::failure::{Failure, Kind};
 use crate::servers;
@@ -57,8 +58,9 @@ const STEP_LOG_CONNECTIONS: usize = 1;
 const VITAL_CONNECTIONS: usize = 2;
 
 impl Roles {
-    /// Checks the settings and the servers, then starts the roles. `only` names them; an empty list stands for all that
-    /// the settings allow.
+    /// Checks the settings and the servers, then starts the roles. It waits for a database that is unavailable, but not
+    /// for a broker, because some roles work without it. `only` names the roles; an empty list stands for all that the
+    /// settings allow.
     pub(crate) async fn start(
         only: &[Role],
         settings: &RoleSettings,
@@ -66,31 +68,35 @@ impl Roles {
         lanes: &LaneSettings,
         shutdown: &CancellationToken,
     ) -> Result<Self, Failure> {
-        let (mut context, served) = Context::prepare(only, settings, http, lanes, shutdown).await?;
+        let (mut context, port) = Context::prepare(only, settings, http, lanes, shutdown).await?;
+        let listener = port.as_ref().map(|port| &port.listener);
+        let check = async |reason: &_| check_servers(&context, reason).await;
+        let (relay_pool, unchecked_broker) = respond_during(listener, check).await?;
         let stores = Stores::of_worker(&mut context)?;
-        let (mut tasks, mut endpoints, mut tidying) = (Tasks::default(), EndpointStates::default(), None);
+        let (mut tasks, mut endpoints, mut tidying) = (Tasks::new(&context), EndpointStates::default(), None);
         let worker = context.settles().then(|| context.gateways.metrics());
         let mut metrics = RoleMetrics { worker, is_watching: settings.mode.watch, ..RoleMetrics::default() };
         let steps = servers::client(&settings.database, STEP_LOG_CONNECTIONS, Purpose::Settle)?;
         let vitals = servers::client(&settings.database, VITAL_CONNECTIONS, Purpose::Shop)?;
-        tasks.spawn_fallible(mode::follow(vitals.clone(), context.mode(), shutdown.clone()));
+        tasks.spawn(mode::follow(vitals.clone(), context.mode(), shutdown.clone()));
         if context.settles() {
-            tasks.spawn(warn_of_findings(servers::client(&settings.database, 1, Purpose::Settle)?));
-            tasks.spawn(accounts::follow(vitals.clone(), context.gateways.clone(), shutdown.clone()));
-            tasks.spawn_fallible(late_payments::follow(vitals.clone(), settings.late_payments, shutdown.clone()));
+            tasks.spawn(warn_of_findings(servers::client(&settings.database, 1, Purpose::Settle)?).map(Ok));
+            tasks.spawn(accounts::follow(vitals.clone(), context.gateways.clone(), shutdown.clone()).map(Ok));
+            tasks.spawn(late_payments::follow(vitals.clone(), settings.late_payments, shutdown.clone()));
         }
         if let (Mode::Closing, Some(Stores { orders, .. })) = (context.mode(), stores.clone()) {
             let (times, gateways) = (settings.reminders.times()?, context.gateways.clone());
-            tasks.spawn(send_reminders(Reminders::new(steps.clone()), times, orders, gateways, shutdown.clone()));
+            tasks.spawn(
+                send_reminders(Reminders::new(steps.clone()), times, orders, gateways, shutdown.clone()).map(Ok),
+            );
         }
-        let is_checked = context.is_broker_checked.clone();
-        if let Some(requirements) = context.unchecked_broker.take() {
-            tasks.spawn_fallible(admit_later(requirements, is_checked.clone(), shutdown.clone()));
+        match unchecked_broker {
+            Some(unchecked) => tasks.spawn(admit_later(unchecked, context.is_broker_checked.clone(), shutdown.clone())),
+            None => context.is_broker_checked.cancel(),
         }
         if let Some(broker) = context.broker.clone() {
-            let mut tasks = BrokerTasks { tasks: &mut tasks, is_checked, shutdown: shutdown.clone() };
             if context.runs(Role::Relay) {
-                metrics.relay = Some(relay::start(&context, broker.clone(), &mut tasks));
+                metrics.relay = Some(relay::start(&context, relay_pool, broker.clone(), &mut tasks));
             }
             if context.runs(Role::Webhooks) {
                 let (counters, states) = webhooks::start(&mut context, broker.clone(), &mut tasks)?;
@@ -103,17 +109,17 @@ impl Roles {
         if let (true, Some(stores)) = (context.runs(Role::Sweep), &stores) {
             tidying = Some(sweep::start(&context, stores, steps.clone(), &mut tasks));
         }
-        let address = served.as_ref().map(|served| served.port.address);
-        if let Some(served) = served {
-            tasks.spawn(serve(&mut context, served, stores, &metrics, vitals.clone())?);
+        let address = port.as_ref().map(|port| port.address);
+        if let Some(port) = port {
+            tasks.spawn(serve(&mut context, port, stores, &metrics, vitals.clone())?.map(Ok));
         }
         let Context { roles, gateways, .. } = context;
         let names: Vec<&'static str> = roles.into_iter().map(Role::name).collect();
         let step_log = gateways.step_log().writer(steps).map(|writer| BackgroundTask::spawn(|stop| writer.run(stop)));
-        let (roles, gateway_names) = (names.iter().map(|name| (*name).to_owned()).collect(), gateways.names());
-        let source = HeartbeatSource { roles, metrics: metrics.clone(), gateways, endpoints };
+        let roles = names.iter().map(|&name| name.to_owned()).collect();
+        let source = HeartbeatSource { roles, metrics: metrics.clone(), gateways: gateways.clone(), endpoints };
         let heartbeat = BackgroundTask::spawn(|stop| HeartbeatWriter::new(vitals, source).run(stop));
-        Ok(Self { names, gateways: gateway_names, address, tasks, metrics, heartbeat, step_log, _tidying: tidying })
+        Ok(Self { names, gateways: gateways.names(), address, tasks, metrics, heartbeat, step_log, _tidying: tidying })
     }
 
     /// Logs what was done every `report_every` if anything was, and returns when all roles have ended.
@@ -130,15 +136,9 @@ impl Roles {
             tokio::time::sleep(shutdown_timeout).await;
         };
         tokio::pin!(timed_out);
-        let failure = loop {
+        let ended = loop {
             tokio::select! {
-                ended = self.tasks.join_next() => match ended {
-                    None => break None,
-                    Some(Ok(Ok(()))) => {}
-                    // A role that fails ends the process, so that its supervisor starts it again.
-                    Some(Ok(Err(failure))) => break Some(failure),
-                    Some(Err(error)) => break Some(anyhow!("a role crashed: {error}").into()),
-                },
+                ended = self.tasks.join() => break ended,
                 _ = report.tick() => {
                     let summary = self.metrics.summary();
                     if summary != last {
@@ -148,7 +148,8 @@ impl Roles {
                 }
                 () = &mut timed_out => {
                     let waited = humantime::format_duration(shutdown_timeout);
-                    return Err(Failure::new(Kind::Unfinished, anyhow!("not finished within {waited}; unfinished messages are delivered again")));
+                    let message = format!("not finished within {waited}; unfinished messages are delivered again");
+                    return Err(Failure::new(Kind::Unfinished, message));
                 }
             }
         };
@@ -156,9 +157,7 @@ impl Roles {
             step_log.stop().await;
         }
         self.heartbeat.stop().await;
-        if let Some(failure) = failure {
-            return Err(failure);
-        }
+        ended?;
         tracing::info!("stopped; since the start: {}", self.metrics.summary());
         Ok(())
     }
@@ -171,20 +170,18 @@ async fn admit_later(
     shutdown: CancellationToken,
 ) -> Result<(), Failure> {
     match retry_during_outage(&shutdown, || requirements.check(), |_| {}).await {
-        Err(failure) if failure.is_stop() => Ok(()),
-        checked => {
-            checked?;
-            tracing::info!("the broker is available: all roles are running");
-            is_checked.cancel();
-            Ok(())
-        }
+        Err(failure) if failure.is_stop() => return Ok(()),
+        checked => checked?,
     }
+    tracing::info!("the broker is available: all roles are running");
+    is_checked.cancel();
+    Ok(())
 }
 
 /// Prepares the roles `api` and `console`, and returns a future that serves them with health and metrics.
 fn serve(
     context: &mut Context<'_>,
-    Served { port, console }: Served,
+    mut port: Port,
     mut stores: Option<Stores>,
     metrics: &RoleMetrics,
     vitals: Client,
@@ -196,6 +193,7 @@ fn serve(
         stores.get_or_insert(own);
     }
     let (actions, passive) = (TaskTracker::new(), orders.as_ref().map(|orders| orders.passive.clone()));
-    let console = console.map(|shown| console::pages(context, shown, passive, actions.clone())).transpose()?;
+    let pages = |shown| console::pages(context, shown, passive, actions.clone());
+    let console = port.console.take().map(pages).transpose()?;
     http::serve(context, port, Pages { orders, console, actions }, stores, metrics, vitals)
 }

@@ -7,7 +7,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use database::{Client, Purpose};
+use database::Client;
 use shop::Counts;
 use store::Comparison;
 use tokio::sync::Mutex;
@@ -45,7 +45,7 @@ const ORDERS_PRINTED: u32 = 2;
 
 /// Serves the customers, prints the report of the watch, and compares it with the shop's tables.
 pub(super) async fn play(shop: MallShop, arrivals: Arrivals, deployment: Deployment) -> Result<Report, Failure> {
-    let client = servers::client(&deployment.scope.database, 1, Purpose::Shop)?;
+    let client = servers::single_client(&deployment.scope.database)?;
     let shop = ShopWithJob { shop, client, closed_by_job: Mutex::default() };
     tokio::select! {
         visits = visits::serve(&shop, arrivals, &deployment.closing) => visits?,
@@ -53,17 +53,14 @@ pub(super) async fn play(shop: MallShop, arrivals: Arrivals, deployment: Deploym
     };
     let report = async |orders_max| {
         let report = watch_report::make(&deployment.scope, None, orders_max).await?;
-        report.ok_or_else(|| Failure::from(anyhow::anyhow!("Overdue has not watched")))
+        report.ok_or_else(|| Failure::other("Overdue has not watched"))
     };
-    let (mut lines, whole) = (text::lines(&report(ORDERS_PRINTED).await?), report(u32::MAX).await?);
+    let (mut lines, complete) = (text::lines(&report(ORDERS_PRINTED).await?), report(u32::MAX).await?);
     deployment.stop().await?;
-    let facts = shop.facts(whole.comparison).await?;
+    let facts = shop.facts(complete.comparison).await?;
     let faults = facts.faults();
-    lines.push(format!(
-        "\nThe report, compared with the shop's tables and Alipay's trades: {}; {} orders",
-        verdict(faults.is_empty()),
-        facts.orders.len()
-    ));
+    let (exact, orders) = (verdict(faults.is_empty()), facts.orders.len());
+    lines.push(format!("\nThe report, compared with the shop's tables and Alipay's trades: {exact}; {orders} orders"));
     Ok(Report { lines, faults })
 }
 
@@ -109,12 +106,8 @@ impl ShopWithJob {
 
     async fn facts(&self, comparison: Comparison) -> Result<Facts, Failure> {
         let closed_by_job = self.closed_by_job.lock().await;
-        let trades = self.shop.gateway.ledger().trades();
-        Ok(Facts {
-            comparison,
-            orders: self.shop.mall.orders(TIMEOUTS).await?,
-            closed_by_job: closed_by_job.clone(),
-            trades: trades.into_iter().map(|(number, trade)| (number, trade.state)).collect(),
-        })
+        let trades = self.shop.gateway.trade_states();
+        let orders = self.shop.mall.orders(TIMEOUTS).await?;
+        Ok(Facts { comparison, orders, closed_by_job: closed_by_job.clone(), trades })
     }
 }

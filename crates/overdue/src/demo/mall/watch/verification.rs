@@ -35,20 +35,16 @@ impl Facts {
                     || watched.decided_at < watched.payment_deadline
             });
             let is_touched = order.is_modified || matches!(trade, Some(State::Closed | State::Refunded));
+            let was_paid_afterwards = is_in(&would_close) && (has_money || order.state == OrderState::Paid);
+            let has_closed_paid = is_closed && has_money;
             let rules = [
                 (is_touched, "were changed by Overdue"),
                 (is_unpaid && !is_in(&would_close) && !is_in(&closed_first), "are missing among the unpaid ones"),
                 (has_wrong_times, "would have been closed at a wrong time"),
                 (is_in(&also_closed) != (is_in(&would_close) && is_closed), "differ in whether the job closed them"),
                 (is_in(&never_closed) != (order.state == OrderState::Waiting), "differ in whether they still wait"),
-                (
-                    is_in(&closed_although_paid) != (is_closed && has_money),
-                    "differ in whether they closed although paid",
-                ),
-                (
-                    is_in(&paid_afterwards) != (is_in(&would_close) && (has_money || order.state == OrderState::Paid)),
-                    "differ in whether they were paid afterwards",
-                ),
+                (is_in(&closed_although_paid) != has_closed_paid, "differ in whether they closed although paid"),
+                (is_in(&paid_afterwards) != was_paid_afterwards, "differ in whether they were paid afterwards"),
             ];
             for (_, fault) in rules.into_iter().filter(|(is_broken, _)| *is_broken) {
                 faults.entry(fault).or_default().push(order.id);

@@ -3,6 +3,7 @@ mod search;
 mod tidy;
 
 use database::Client;
+use futures_util::FutureExt as _;
 use store::Mode;
 use tokio_util::task::AbortOnDropHandle;
 use watch::WatchingStore;
@@ -12,9 +13,9 @@ use crate::run::context::Context;
 use crate::run::stores::Stores;
 use crate::run::tasks::Tasks;
 
-/// Starts the role that closes overdue orders, and fires timers, whose message was lost. It also finds the orders in tables
-/// of the shop, and those of a watch, and deletes old orders. The returned task settles stock and deletes other old
-/// rows over the client `tidy`, until it is dropped.
+/// Starts the role that closes overdue orders, and fires timers, whose message was lost. It also finds the orders in
+/// tables of the shop, and those of a watch, and deletes old orders. The returned task settles stock and deletes other
+/// old rows over the client `tidy`, until it is dropped.
 pub(super) fn start(context: &Context<'_>, stores: &Stores, tidy: Client, tasks: &mut Tasks) -> AbortOnDropHandle<()> {
     let Stores { client, mut orders, timers } = stores.clone();
     if context.mode() == Mode::Watching {
@@ -24,10 +25,9 @@ pub(super) fn start(context: &Context<'_>, stores: &Stores, tidy: Client, tasks:
     let remind_before = context.settings.reminders.times().ok().and_then(|times| times.longest());
     let search = search::run(context.orders.clone(), client.clone(), gateways.metrics(), context.mode(), remind_before);
     if let (Mode::Closing, Some(keep)) = (context.mode(), context.settings.retention.keep_orders) {
-        let pruning = shutdown.clone().run_until_cancelled_owned(prune::run(tidy.clone(), keep.0, gateways.metrics()));
-        tasks.spawn(async move { pruning.await.unwrap_or_default() });
+        tasks.spawn_until_shutdown(prune::run(tidy.clone(), keep.0, gateways.metrics()));
     }
-    tasks.spawn(async move { shutdown.run_until_cancelled(search).await.unwrap_or_default() });
-    tasks.spawn(Sweep::new(orders, timers, client, gateways, settings, context.shutdown.clone()).run());
+    tasks.spawn_until_shutdown(search);
+    tasks.spawn(Sweep::new(orders, timers, client, gateways, settings, shutdown).run().map(Ok));
     tidy::start(tidy, gateways.metrics(), context.mode())
 }

@@ -6,7 +6,7 @@ use database::Client;
 use store::{Pruning, StoreError};
 use worker::WorkerMetrics;
 
-/// Time between two looks at whether this process leads.
+/// Time between two checks whether this process leads.
 const LEAD_EVERY: Duration = Duration::from_secs(1);
 
 /// Limits of the pause between two runs, and the pause as a multiple of the time that a run took. Each run reads all

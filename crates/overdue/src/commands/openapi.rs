@@ -1,5 +1,0 @@
-use crate::output::print;
-
-pub(crate) fn run() {
-    print(api::openapi());
-}

@@ -1,0 +1,57 @@
+use order::{LatePayments, OrderId, ReminderTimes};
+use shop::{Item, NewOrder, OrderOptions};
+
+use super::orders::Orders;
+use crate::failure::Failure;
+use crate::output::print;
+use crate::settings::{GatewayName, HumanDuration, positive, reminder_times};
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct CreateArgs {
+    #[command(flatten)]
+    orders: Orders,
+    /// ID of the order: 1 to 128 bytes of text in one line
+    id: OrderId,
+    /// Item of the order; repeat the flag for more items
+    #[arg(long = "item", value_parser = item, value_name = "SKU=QUANTITY", required = true)]
+    items: Vec<Item>,
+    /// Amount to be paid, in the smallest unit of the currency
+    #[arg(long, default_value_t = 0)]
+    amount_minor: i64,
+    /// Currency: three capital letters (ISO 4217)
+    #[arg(long, default_value = "CNY")]
+    currency: String,
+    /// Payment gateway at which the order is to be paid, such as `wechat`
+    #[arg(long, value_name = "NAME")]
+    gateway: Option<GatewayName>,
+    /// Time that the customer has to pay
+    #[arg(long, default_value = "30m", value_parser = positive, value_name = "DURATION")]
+    payment_timeout: HumanDuration,
+    /// Times before the deadline at which this order gets a reminder, or `none`; default: those of the processes
+    #[arg(long, value_parser = reminder_times, value_name = "DURATION,...")]
+    remind_before: Option<ReminderTimes>,
+    /// Treatment of a payment that arrives after this order has closed; default: that of the processes
+    #[arg(long, value_name = "refund|accept")]
+    late_payments: Option<LatePayments>,
+}
+
+pub(super) async fn create(args: CreateArgs) -> Result<(), Failure> {
+    let CreateArgs { orders, id, items, amount_minor, currency, gateway, payment_timeout, .. } = args;
+    if let Some(gateway) = gateway {
+        let refusal = |why| Failure::negative(format!("order {id} cannot be paid at {}: {why}", gateway.as_str()));
+        gateway.check_trade_no(id.as_str()).map_err(refusal)?;
+    }
+    let gateway = gateway.map(|gateway| gateway.as_str().to_owned());
+    let new = NewOrder { id, amount_minor, currency, items, gateway, payment_timeout: payment_timeout.0 };
+    let options = OrderOptions { remind_before: args.remind_before, late_payments: args.late_payments };
+    let order = shop::create_with(&mut *orders.connect().await?, &new, &options).await?;
+    print(format_args!("order {} must be paid by {} (in {payment_timeout})", order.id, order.deadline));
+    Ok(())
+}
+
+fn item(text: &str) -> Result<Item, String> {
+    let form = || format!("{text:?} does not have the form SKU=QUANTITY, such as tea-250g=2");
+    let (sku, quantity) = text.rsplit_once('=').ok_or_else(form)?;
+    let quantity = quantity.parse().map_err(|_| form())?;
+    if sku.is_empty() { Err(form()) } else { Ok(Item { sku: sku.to_owned(), quantity }) }
+}

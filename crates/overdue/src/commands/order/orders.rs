@@ -1,0 +1,35 @@
+use database::SqlxConnection;
+use order::OrderId;
+
+use crate::failure::Failure;
+use crate::order_location::{OrderLocation, are_remote};
+use crate::servers;
+use crate::settings::{DatabaseSettings, ShopSettings};
+
+/// Settings that locate the orders.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Orders {
+    #[command(flatten)]
+    database: DatabaseSettings,
+    #[command(flatten)]
+    shop: ShopSettings,
+}
+
+impl Orders {
+    /// Connects to the database of the orders. Fails if the shop has them.
+    pub(super) async fn connect(&self) -> Result<SqlxConnection, Failure> {
+        let remote = |place: &str| Failure::settings(format!("orders are in {place}: create and change them there"));
+        if let Some(place) = OrderLocation::of(&self.shop)?.shop() {
+            return Err(remote(&place));
+        }
+        let connection = servers::migrated_database(&self.database).await?;
+        if are_remote(&self.database).await? { Err(remote("the shop's service or database")) } else { Ok(connection) }
+    }
+
+    /// Connects, and also returns the ID in the spelling that the table of orders uses.
+    pub(super) async fn connect_for(&self, id: &OrderId) -> Result<(SqlxConnection, OrderId), Failure> {
+        let mut connection = self.connect().await?;
+        let id = shop::stored_id(&mut connection, id).await?;
+        Ok((connection, id))
+    }
+}
