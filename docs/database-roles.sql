@@ -51,7 +51,7 @@ grant select, insert, update, delete on parked to overdue_worker;
 -- Start and sweep: functions find their tables, and the stock of orders that the shop's SQL has changed is corrected.
 grant execute on function overdue_find_tables, overdue_first_start, overdue_settle_revived, overdue_return_freed_stock to overdue_worker;
 -- Late payments, reminders, and the deletion of old orders.
-grant execute on function overdue_accepts_late, overdue_lock_revivals, overdue_prune to overdue_worker;
+grant execute on function overdue_accepts_late, overdue_lock_revivals, overdue_prune, overdue_transaction_use to overdue_worker;
 grant select, insert, update on order_policy to overdue_worker;
 grant select, update (next_look_at) on order_options to overdue_worker;
 grant select, insert, update, delete on reminders to overdue_worker;

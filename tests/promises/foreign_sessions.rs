@@ -8,8 +8,8 @@ use tests::{World, eventually};
 
 const HOUR: Duration = Duration::from_secs(3600);
 
-/// Functions that name no table, and so need no search path.
-const PURE: [&str; 7] = [
+/// Functions that have no search path, because they name no table or must stay inlinable.
+const PURE: [&str; 9] = [
     "overdue_caller",
     "overdue_find_tables",
     "overdue_is_id",
@@ -17,6 +17,8 @@ const PURE: [&str; 7] = [
     "overdue_parked_in_turn",
     "overdue_refuse_copy",
     "overdue_restores",
+    "overdue_timer_changed",
+    "overdue_transaction_use",
 ];
 
 #[tokio::test(flavor = "multi_thread")]
@@ -26,11 +28,6 @@ async fn every_function_finds_its_tables_from_a_foreign_search_path() {
          where proname like 'overdue\\_%' and not coalesce(array_to_string(proconfig, ','), '') like '%search_path=public, pg_temp%'
          order by 1";
     let found: Vec<String> = sqlx::query_scalar(without_path).fetch_all(&world.pool).await.unwrap();
-    let found: Vec<&str> = found
-        .iter()
-        .map(String::as_str)
-        .filter(|name| !["overdue_timer_changed", "overdue_wake_relay"].contains(name))
-        .collect();
     assert_eq!(found, PURE);
     // A trap for what would be looked up by the caller's path.
     world.execute("create schema shop; create table shop.orders (id bigint, state text); create table shop.payments (id bigint); create table shop.outbox (id bigint)").await;

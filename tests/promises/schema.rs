@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use database::Purpose;
 use sqlx::AssertSqlSafe;
-use tests::{World, eventually};
+use tests::{World, eventually, sql_files};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nonsense_is_refused() {
@@ -162,46 +162,15 @@ async fn an_upgrade_finds_its_way_where_orders_is_a_view() {
         )
         .await;
     // As the first version left it, and as the README lets a shop change it.
-    for migration in
-        [include_str!("../../migrations/0001_orders.sql"), include_str!("../../migrations/0002_payments.sql")]
-    {
+    let files = [sql_files("migrations"), sql_files("migrations/functions")].concat();
+    for migration in &files[..2] {
         world.execute(migration).await;
     }
     world.execute("alter table order_items drop constraint order_items_order_id_fkey; alter table orders rename to shop_orders; drop index orders_pending_by_deadline; create view orders as select * from shop_orders").await;
-    for migration in [
-        include_str!("../../migrations/0003_events.sql"),
-        include_str!("../../migrations/0004_sweep.sql"),
-        include_str!("../../migrations/0005_operators.sql"),
-        include_str!("../../migrations/0006_traces.sql"),
-        include_str!("../../migrations/0007_fillfactor.sql"),
-        include_str!("../../migrations/0008_kinds_and_events.sql"),
-        include_str!("../../migrations/0009_foreign.sql"),
-        include_str!("../../migrations/0010_attempts.sql"),
-        include_str!("../../migrations/0011_on_time.sql"),
-        include_str!("../../migrations/0012_timers.sql"),
-        include_str!("../../migrations/0013_webhooks.sql"),
-        include_str!("../../migrations/0014_console.sql"),
-        include_str!("../../migrations/0015_foreign_ids.sql"),
-        include_str!("../../migrations/0016_order_book.sql"),
-        include_str!("../../migrations/0017_begun_anew.sql"),
-        include_str!("../../migrations/0018_own_collations.sql"),
-        include_str!("../../migrations/0019_money.sql"),
-        include_str!("../../migrations/0020_foreign_sessions.sql"),
-        include_str!("../../migrations/0021_cheaper_closes.sql"),
-        include_str!("../../migrations/0022_gateway_accounts.sql"),
-        include_str!("../../migrations/0023_deleted_items.sql"),
-        include_str!("../../migrations/0024_refused_events.sql"),
-        include_str!("../../migrations/0025_seen_trades.sql"),
-        include_str!("../../migrations/0026_shop_tables.sql"),
-        include_str!("../../migrations/0027_shop_search.sql"),
-        include_str!("../../migrations/0028_error_texts.sql"),
-        include_str!("../../migrations/0029_watch.sql"),
-        include_str!("../../migrations/0030_late_payments.sql"),
-        include_str!("../../migrations/0031_reminders.sql"),
-        include_str!("../../migrations/0032_pruning.sql"),
-    ] {
+    for migration in &files[2..] {
         world.execute(migration).await;
     }
+    world.execute("select overdue_find_tables()").await;
     world.stock("tea", 100).await;
     closes_as_ever(&world).await;
     world.close().await;

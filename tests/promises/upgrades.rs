@@ -60,3 +60,81 @@ async fn who_migrates_second_waits_for_the_first() {
     assert!(second.ended().await.success(), "{}", second.log_text());
     world.close().await;
 }
+
+const CALLER: &str = "create or replace function overdue_caller() returns text language sql as $$ select 'other' $$";
+const HAS_OTHER_CALLER: &str = "select count(*) where overdue_caller() = 'other'";
+
+/// The definitions of all functions, with their settings and rights.
+async fn functions(world: &World) -> Vec<String> {
+    let all = "select pg_get_functiondef(oid) || coalesce(proacl::text, '') from pg_proc
+               where proname like 'overdue\\_%' order by proname";
+    sqlx::query_scalar(all).fetch_all(&world.pool).await.unwrap()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn migrate_replaces_older_functions_and_keeps_their_rights() {
+    let world = World::bare(&[]).await;
+    let current = functions(&world).await;
+    // The search path begins with another schema, where no function may be created.
+    world.execute("create schema shop").await;
+    for older in ["functions_revision = functions_revision - 1", "functions_checksums = '{other}'"] {
+        world.execute(&format!("{CALLER}; update overdue_migrations set {older}")).await;
+        let refused = world.overdue(&["audit"]).await;
+        assert_eq!(refused.status.code(), Some(4), "{refused:?}");
+        assert!(String::from_utf8_lossy(&refused.stderr).contains("run `overdue migrate`"), "{refused:?}");
+        let mut migrate = world.command(&["migrate"]);
+        let migrated = migrate.env("OVERDUE_DATABASE_URL", world.database_url_in("shop,public")).output().await;
+        assert!(migrated.as_ref().unwrap().status.success(), "{migrated:?}");
+        assert_eq!(world.number(HAS_OTHER_CALLER).await, 0, "{older}");
+        world.execute("select overdue_find_tables()").await;
+        assert_eq!(functions(&world).await, current, "{older}");
+    }
+    world.close().await;
+}
+
+/// Helm runs the `migrate` of the older program when it rolls a release back.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_older_program_replaces_no_newer_function_and_runs_on_it() {
+    for newer in [
+        "functions_revision = functions_revision + 1, functions_checksums = '{other}'",
+        "functions_checksums = functions_checksums || 'other'::text",
+    ] {
+        let world = World::bare(&[]).await;
+        world.execute(&format!("{CALLER}; update overdue_migrations set {newer}")).await;
+        for command in ["migrate", "audit"] {
+            let output = world.overdue(&[command]).await;
+            assert!(output.status.success(), "{newer}: {output:?}");
+        }
+        assert_eq!(world.number(HAS_OTHER_CALLER).await, 1, "{newer}");
+        world.close().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn functions_are_replaced_together_or_not_at_all() {
+    let world = World::bare(&[]).await;
+    // This function stands in a later file than `overdue_caller`, and its result cannot be replaced by another type.
+    let obstacle = "drop function overdue_end_watch;
+                    create function overdue_end_watch() returns int language sql as 'select 1'";
+    world.execute(&format!("{CALLER}; {obstacle}; update overdue_migrations set functions_revision = 0")).await;
+    let before = functions(&world).await;
+    let refused = world.overdue(&["migrate"]).await;
+    assert_eq!(refused.status.code(), Some(4), "{refused:?}");
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("stay as they were"), "{refused:?}");
+    assert_eq!(functions(&world).await, before);
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_function_of_the_database_stands_in_a_file() {
+    let world = World::bare(&[]).await;
+    let files = tests::sql_files("migrations/functions").concat();
+    let names = "select proname::text from pg_proc where pronamespace = 'public'::regnamespace";
+    for name in sqlx::query_scalar::<_, String>(names).fetch_all(&world.pool).await.unwrap() {
+        assert!(
+            files.contains(&format!("create or replace function {name}(")),
+            "{name} is not in migrations/functions"
+        );
+    }
+    world.close().await;
+}

@@ -42,7 +42,7 @@ pub use pgbouncer::PgBouncer;
 pub use process::{NO_GATEWAYS, Process, binary, script};
 pub use proxy::Proxy;
 pub use receiver::{Received, Receiver, Reply};
-pub use repository::{read, repository, shop_tables};
+pub use repository::{read, repository, shop_tables, sql_files};
 pub use resolver::use_own_resolver;
 pub use servers::{env, management, put_servers_back, set_consumer_timeout, use_servers, with_servers_put_back};
 pub use shop_service::{Fault, SHOP_KEY, ShopOrder, ShopService};

@@ -28,3 +28,15 @@ pub fn shop_tables(name: &str) -> String {
     // The demo plays this shop.
     if name == "mall" { read("crates/mall-sim/src/tables.sql") + &sql } else { sql }
 }
+
+/// Returns the texts of the SQL files in a folder of the repository, by ascending name.
+///
+/// # Panics
+/// If the folder cannot be read.
+#[must_use]
+pub fn sql_files(folder: &str) -> Vec<String> {
+    let entries = std::fs::read_dir(repository(folder)).expect(folder);
+    let mut paths: Vec<_> = entries.map(|entry| entry.expect(folder).path()).filter(|path| path.is_file()).collect();
+    paths.sort();
+    paths.iter().map(|path| std::fs::read_to_string(path).expect(folder)).collect()
+}

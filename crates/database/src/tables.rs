@@ -46,8 +46,9 @@ mod tests {
     fn every_table_of_the_migrations_is_listed() {
         let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/../../migrations");
         let mut created = vec!["overdue_migrations".to_owned()];
-        for file in std::fs::read_dir(directory).unwrap() {
-            let text = std::fs::read_to_string(file.unwrap().path()).unwrap();
+        let entries = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
+        for file in entries.filter(|path| path.is_file()) {
+            let text = std::fs::read_to_string(file).unwrap();
             let tables = text.lines().filter_map(|line| line.strip_prefix("create table "));
             created.extend(tables.map(|rest| rest.split([' ', '(']).next().unwrap().to_owned()));
         }

@@ -13,6 +13,9 @@ pub enum SchemaError {
         /// Newest migration that this program contains.
         needed: i64,
     },
+    /// The SQL functions are older than those of this program.
+    #[error("the database's schema is behind: its SQL functions are older than this program's; run `overdue migrate`")]
+    OldFunctions,
     /// The schema has newer migrations, and this program cannot work with them.
     #[error(
         "the database's schema is ahead: it has version {found}, but this program only supports {needed}; run a newer overdue"
@@ -72,6 +75,11 @@ pub enum SchemaError {
         /// Error message of the database.
         reason: String,
     },
+    /// The SQL functions could not be replaced, for this reason.
+    #[error(
+        "the SQL functions could not be replaced and stay as they were: {0}; correct the cause, then run `overdue migrate` again"
+    )]
+    FunctionsNotApplied(String),
     /// The database returned an error.
     #[error("cannot read the schema's version: {0}")]
     Database(#[from] sqlx::Error),

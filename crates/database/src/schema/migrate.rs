@@ -1,0 +1,133 @@
+use std::time::Duration;
+
+use sqlx::migrate::MigrateError;
+use sqlx::{AssertSqlSafe, PgConnection};
+
+use super::check::{check, has_oldest_program};
+use super::migrations::{FILES, MIGRATOR, TABLE, move_migration_table, needed, oldest_program};
+use super::{SchemaError, functions};
+use crate::encoding::unfit_encoding;
+
+/// Maximum wait of a migration for a table. All later users of the table wait behind it.
+const LOCK_TIMEOUT_MS: u32 = 1000;
+
+/// Lock that lets only one program at a time migrate a schema. The lock for `public` is the one that previous versions
+/// use.
+const MIGRATION_LOCK: &str = "select pg_advisory_lock(hashtextextended('overdue.migrate', coalesce((
+    select n.oid::bigint from pg_namespace n
+    where n.nspname <> 'public'
+      and n.oid = coalesce((select relnamespace from pg_class where oid = to_regclass('overdue_migrations')), to_regnamespace(quote_ident(current_schema())))), 0)))";
+
+/// Delay before a migration is repeated that found a table locked.
+const LOCKED_RETRY_DELAY: Duration = Duration::from_secs(3);
+
+/// Migrates the schema to the version that this program needs, and returns the resulting version. Does nothing if the
+/// schema already has this version or a newer one, so a program that is rolled back leaves it as it is.
+///
+/// Several processes may call this at the same time. Each waits until the connection of the previous one is closed, so
+/// the connection should be used only for this, and for other work that must not run twice at a time. It has no
+/// statement timeout afterwards.
+pub async fn migrate(connection: &mut PgConnection) -> Result<i64, SchemaError> {
+    // Indexes of large tables, and the wait for another program, take longer than the statement timeout.
+    sqlx::raw_sql("set statement_timeout = 0; set lock_timeout = 0").execute(&mut *connection).await?;
+    // Migrations may change rows during a watch, too.
+    sqlx::raw_sql("set overdue.is_program = off").execute(&mut *connection).await?;
+    // The setting exists since PostgreSQL 17.
+    let unlimited = "select set_config(name, '0', false) from pg_settings where name = 'transaction_timeout'";
+    sqlx::raw_sql(unlimited).execute(&mut *connection).await?;
+    // Some platforms do not support this setting.
+    let _ = sqlx::raw_sql("set client_connection_check_interval = '10s'").execute(&mut *connection).await;
+    sqlx::raw_sql(MIGRATION_LOCK).execute(&mut *connection).await?;
+    sqlx::raw_sql(AssertSqlSafe(format!("set lock_timeout = '{LOCK_TIMEOUT_MS}ms'"))).execute(&mut *connection).await?;
+    move_migration_table(connection).await?;
+    let version = newest_migration(connection).await?;
+    if let Some(encoding) = unfit_encoding(connection, version).await? {
+        return Err(SchemaError::Encoding(encoding));
+    }
+    if is_first_run(connection).await? && has_foreign_orders(connection).await? {
+        return Err(SchemaError::ForeignOrders);
+    }
+    for migration in MIGRATOR.iter() {
+        match apply(connection, migration.version).await {
+            // Each migration is recorded immediately, because an old process may start before the next one is complete.
+            Ok(()) => record_oldest_programs(connection).await?,
+            Err(MigrateError::VersionMissing(_)) => return check(connection).await,
+            Err(MigrateError::Execute(error)) => return Err(SchemaError::Database(error)),
+            Err(MigrateError::ExecuteMigration(error, version)) => {
+                return Err(SchemaError::NotApplied { version, reason: reason(&error) });
+            }
+            Err(error) => return Err(SchemaError::Foreign(error.to_string())),
+        }
+    }
+    while let Err(error) = functions::apply(connection).await {
+        if !is_locked(&error) {
+            return Err(SchemaError::FunctionsNotApplied(reason(&error)));
+        }
+        tracing::warn!("the list of migrations is in use; replacing the functions is repeated");
+        tokio::time::sleep(LOCKED_RETRY_DELAY).await;
+    }
+    // The schema may have been renamed.
+    sqlx::raw_sql("select overdue_find_tables()").execute(connection).await?;
+    Ok(needed())
+}
+
+/// Applies the missing migrations up to this one.
+///
+/// A change of a table waits until the table is unused, and all later users wait behind it. The wait is therefore
+/// short, and the migration is repeated.
+async fn apply(connection: &mut PgConnection, version: i64) -> Result<(), MigrateError> {
+    loop {
+        let done = MIGRATOR.run_to(version, &mut *connection).await;
+        match &done {
+            Err(MigrateError::Execute(error) | MigrateError::ExecuteMigration(error, _)) if is_locked(error) => {
+                tracing::warn!(version, "a table that this migration changes is in use; the migration is repeated");
+                tokio::time::sleep(LOCKED_RETRY_DELAY).await;
+            }
+            _ => return done,
+        }
+    }
+}
+
+fn reason(error: &sqlx::Error) -> String {
+    error.as_database_error().map_or_else(|| error.to_string(), |error| error.message().to_owned())
+}
+
+fn is_locked(error: &sqlx::Error) -> bool {
+    // A deadlock is also a wait for a lock.
+    matches!(error.as_database_error().and_then(|refusal| refusal.code()).as_deref(), Some("55P03" | "40P01"))
+}
+
+/// Records the oldest supported program for each migration. Older programs, which do not contain the migration, read it
+/// there. A migration that has excluded older programs since, as that of the watch does, stays as it is.
+async fn record_oldest_programs(connection: &mut PgConnection) -> Result<(), sqlx::Error> {
+    if !has_oldest_program(connection).await? {
+        let add = "alter table overdue_migrations add column if not exists oldest_program bigint";
+        sqlx::query(add).execute(&mut *connection).await?;
+    }
+    let (versions, oldest): (Vec<i64>, Vec<i64>) =
+        (1..).zip(FILES).map(|(version, (_, sql))| (version, oldest_program(sql).unwrap_or(version))).unzip();
+    let write = "update overdue_migrations m set oldest_program = oldest.program
+                 from unnest($1::bigint[], $2::bigint[]) oldest (version, program)
+                 where m.version = oldest.version and m.oldest_program is distinct from oldest.program
+                   and m.oldest_program is distinct from m.version";
+    sqlx::query(write).bind(&versions).bind(&oldest).execute(connection).await.map(drop)
+}
+
+/// Returns the newest migration in the database, or 0.
+async fn newest_migration(connection: &mut PgConnection) -> Result<i64, sqlx::Error> {
+    if is_first_run(connection).await? {
+        return Ok(0);
+    }
+    sqlx::query_scalar("select coalesce(max(version), 0) from overdue_migrations").fetch_one(connection).await
+}
+
+async fn is_first_run(connection: &mut PgConnection) -> Result<bool, sqlx::Error> {
+    sqlx::query_scalar("select to_regclass($1) is null").bind(TABLE).fetch_one(connection).await
+}
+
+/// Returns true if the schema for Overdue's tables already contains something called `orders`.
+async fn has_foreign_orders(connection: &mut PgConnection) -> Result<bool, sqlx::Error> {
+    let found = "select exists (select from pg_class where relname = 'orders' and relnamespace = (
+                     select oid from pg_namespace where nspname = current_schema()))";
+    sqlx::query_scalar(found).fetch_one(connection).await
+}

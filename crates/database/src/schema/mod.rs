@@ -1,0 +1,30 @@
+//! Schema of the database. [`migrate()`] applies the numbered files of `migrations/` once each (`migrations`), and then the
+//! SQL functions if their files have changed (`functions`). [`check()`] decides whether this program can use the result.
+
+/// Pairs the names of files in a folder of the repository with their texts. The macro of sqlx for that would cost half a
+/// minute of compile time.
+macro_rules! sql_files {
+    ($folder:literal: $($name:literal)*) => {
+        &[$(($name, include_str!(concat!("../../../../", $folder, "/", $name, ".sql")))),*]
+    };
+}
+
+mod check;
+mod error;
+mod functions;
+mod migrate;
+mod migrations;
+
+pub use self::check::check;
+pub use self::error::SchemaError;
+pub use self::migrate::migrate;
+
+/// Returns the names of the SQL files in a folder of the repository, in order.
+#[cfg(test)]
+fn names_in(folder: &str) -> Vec<String> {
+    let files = std::fs::read_dir(format!("{}/../../{folder}", env!("CARGO_MANIFEST_DIR"))).unwrap();
+    let files = files.map(|entry| entry.unwrap().file_name().into_string().unwrap());
+    let mut names: Vec<String> = files.filter_map(|file| Some(file.strip_suffix(".sql")?.to_owned())).collect();
+    names.sort_unstable();
+    names
+}

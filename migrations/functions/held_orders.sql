@@ -1,0 +1,61 @@
+-- Held orders, which were overdue before Overdue first ran in this database.
+
+-- Returns the current time if Overdue has closed nothing here and finds overdue orders that were not created for it. Orders with a row in
+-- the outbox or in the log were created for Overdue. Reserved stock belongs to these first, and then to the latest of the others.
+create or replace function overdue_first_start() returns timestamptz language plpgsql security definer
+-- Sessions that settle orders plan for few rows, and this function adds up many.
+set enable_hashjoin = on as $$
+declare
+    now constant timestamptz := clock_timestamp();
+    is_held boolean;
+begin
+    if exists (select from idempotency_keys) then
+        return null;
+    end if;
+    with found as materialized (
+        select o.id::text collate "C" as id, o.created_at, o.payment_deadline,
+               exists (select from outbox x where x.order_id = o.id collate "C" and x.event is null) as is_armed,
+               exists (select from order_log l where l.order_id = o.id collate "C") as is_logged
+        from orders o where o.status = 'pending'
+    ),
+    needed as (
+        select f.id, f.is_armed or f.is_logged as is_known, i.sku_id,
+               sum(i.quantity) over (partition by i.sku_id
+                                     order by f.is_armed or f.is_logged desc, f.created_at desc, f.id rows unbounded preceding) as up_to
+        from found f join order_items i on i.order_id = f.id
+        where i.quantity > 0
+    ),
+    marked as (
+        insert into unreserved_orders (order_id, is_due)
+        select distinct n.id, false from needed n join inventory s on s.sku_id = n.sku_id where not n.is_known and n.up_to > s.reserved
+        on conflict do nothing
+    ),
+    -- The sweep skips all orders that are this old.
+    armed as (
+        insert into outbox (order_id, due_at) select id, payment_deadline from found
+        where payment_deadline < now and is_logged and not is_armed
+    )
+    select exists (select from found where payment_deadline < now and not is_armed and not is_logged) into is_held;
+    return case when is_held then now end;
+end
+$$;
+
+-- Lets the sweep close the held orders. Returns their number.
+create or replace function overdue_close_held(with_stock boolean) returns bigint language plpgsql security definer as $$
+declare
+    held text[];
+begin
+    perform overdue_refuse_while_watching();
+    held := array(select o.id::text from orders o
+                  where o.status = 'pending' and o.payment_deadline < (select held_before from order_book where is_only)
+                    and not exists (select from order_log l where l.order_id = o.id collate "C"
+                      and l.at >= coalesce((select switched_at from order_book where is_only), '-infinity')));
+    if with_stock then
+        delete from unreserved_orders where order_id = any(held);
+    else
+        insert into unreserved_orders (order_id, is_due) select unnest(held), false on conflict do nothing;
+    end if;
+    update order_book set held_before = null where held_before is not null;
+    return cardinality(held);
+end
+$$;

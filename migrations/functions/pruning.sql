@@ -1,0 +1,132 @@
+-- Deletion of orders that were settled long ago.
+
+-- Reads the next page of a table or partition, and deletes the records of its orders that ended before this time. `deleted` has a JSON
+-- object with numbers of rows by table, or several whose numbers add up. A dry run counts only rows of the table that it reads, so that
+-- none counts twice. `refused` is the number of orders that a foreign key or trigger of the shop keeps, and `refusal` one of their errors.
+create or replace function overdue_prune(part regclass, after text, before timestamptz, is_dry_run boolean, rows_max integer,
+    out last text, out deleted jsonb, out refused bigint, out refusal text)
+language plpgsql security definer
+set enable_seqscan = off set enable_bitmapscan = on set enable_hashjoin = off set enable_mergejoin = off set jit = off
+set plan_cache_mode = force_custom_plan set lock_timeout = '300ms' as $$
+#variable_conflict use_variable
+declare
+    t record;
+    ids text[];
+    id_of_order text;
+    count bigint;
+begin
+    deleted := '[]';
+    refused := 0;
+    select * into t
+    from (values ('orders', 'id', 'id', 'coalesce(closed_at, paid_at, created_at)'), ('order_log', 'order_id', 'order_id', 'at'),
+                 ('payments', 'order_id', 'order_id', 'created_at'), ('refunds', 'order_id', 'order_id', 'created_at'),
+                 ('order_options', 'order_id', 'order_id', 'created_at'), ('idempotency_keys', 'key', 'order_id', 'created_at')
+         ) as tables (name, key, order_id, at)
+    where to_regclass(name) = coalesce(pg_partition_root(part), part);
+    if not found or (before < clock_timestamp() - interval '23 hours') is not true then
+        raise exception using errcode = 'invalid_parameter_value',
+            message = 'only records of orders that are older than a day can be deleted';
+    end if;
+    execute format('select max(key)::text, array_agg(distinct order_id::text) filter (where at < $2)
+                    from (select %1$I as key, %2$I as order_id, %3$s as at from %4$s where %1$I > $1 order by %1$I limit $3) page',
+                   t.key, t.order_id, t.at, part)
+    into last, ids using after, before, rows_max;
+    ids := overdue_prunable(ids, before);
+    if cardinality(ids) = 0 then
+        return;
+    end if;
+    if t.name = 'idempotency_keys' then
+        if is_dry_run then
+            select count(*) into count from idempotency_keys k
+            where k.key > after and k.key <= last and k.created_at < before and k.order_id = any(ids);
+        else
+            delete from idempotency_keys k where k.key > after and k.key <= last and k.created_at < before and k.order_id = any(ids);
+            get diagnostics count = row_count;
+        end if;
+        deleted := jsonb_build_array(jsonb_build_object(t.name, count));
+    elsif is_dry_run then
+        execute format('select count(*) from %s where %I = any($1)', part, t.order_id) into count using ids;
+        deleted := jsonb_build_array(jsonb_build_object(t.name, count));
+    else
+        -- Orders that others hold are left for the next run. The second check sees what was committed before the lock.
+        ids := array(select o.id::text from orders o where o.id = any(ids) for no key update skip locked)
+            || array(select w.id from unnest(ids) as w (id) where not exists (select from orders o where o.id = w.id offset 0));
+        ids := overdue_prunable(ids, before);
+        set constraints all immediate;
+        begin
+            deleted := jsonb_build_array(overdue_delete_orders(ids));
+        exception when others then
+            -- Locks, deadlocks and the watch concern all orders.
+            if sqlstate in ('55P03', '40P01', 'OV007') then
+                raise;
+            end if;
+            foreach id_of_order in array ids loop
+                begin
+                    deleted := deleted || overdue_delete_orders(array[id_of_order]);
+                exception when others then
+                    refused := refused + (t.name = 'orders')::int;
+                    refusal := sqlerrm;
+                end;
+            end loop;
+        end;
+    end if;
+    if not is_dry_run and not exists (select from order_policy p where p.is_only and p.pruned_before >= before) then
+        insert into order_policy as p (pruned_before, pruned_at) values (before, clock_timestamp())
+        on conflict (is_only) do update set pruned_before = greatest(p.pruned_before, excluded.pruned_before),
+            pruned_at = excluded.pruned_at;
+    end if;
+end
+$$;
+
+-- Returns those of these orders that ended before this time, and about which nothing is left to do.
+create or replace function overdue_prunable(ids text[], before timestamptz) returns text[] language sql stable as $$
+    select array(
+        select w.id
+        from unnest(ids) as w (id)
+        left join lateral (
+            -- A deadline beyond ten years stands for none.
+            select true as is_found, o.status::text as status, coalesce(o.closed_at, o.paid_at) as ended_at, o.created_at,
+                   case when o.payment_deadline < statement_timestamp() + interval '3654 days' then o.payment_deadline end as deadline
+            from orders o where o.id = w.id offset 0
+        ) o on true
+        group by w.id
+        having bool_and(coalesce(
+            (o.is_found is null or o.status <> 'pending')
+            -- The message of a paid or cancelled order waits for its deadline, and would be parked without the order.
+            and coalesce(o.deadline < statement_timestamp() - interval '1 hour', true)
+            -- Cancelled and deleted orders have no time of their end.
+            and coalesce(o.ended_at, greatest(o.created_at, o.deadline, '-infinity',
+                                              (select max(l.at) from order_log l where l.order_id = w.id),
+                                              (select max(p.created_at) from payments p where p.order_id = w.id),
+                                              (select x.created_at from order_options x where x.order_id = w.id))) < before, false))
+           and not exists (select from payments p where p.order_id = w.id and (p.state = 'open' and p.gateway <> 'none') is true offset 0)
+           and not exists (select from refunds r where r.order_id = w.id and (r.succeeded_at < before) is not true offset 0)
+           and not exists (select from parked k where k.orders @> array[w.id] and (k.state <> 'dropped') is true offset 0)
+           and not exists (select from missing_stock m where m.order_id = w.id offset 0)
+           and not exists (select from unreserved_orders u where u.order_id = w.id and u.is_due is true offset 0)
+           and not exists (select from shop_closes c where c.order_id = w.id offset 0))
+$$;
+
+-- Deletes orders with their records, and returns the numbers of rows by table.
+create or replace function overdue_delete_orders(ids text[], out deleted jsonb) language plpgsql as $$
+declare
+    name text;
+    count bigint;
+begin
+    deleted := '{}';
+    foreach name in array '{order_options, order_items, orders, order_log, payments, refunds}'::text[] loop
+        -- Views show tables of the shop, and items stay as long as their orders.
+        continue when exists (
+            select from pg_class where oid in (name::regclass, case name when 'order_items' then 'orders'::regclass end)
+              and relkind not in ('r', 'p'));
+        -- Money may have been recorded since the check, because that locks no order.
+        execute format('delete from %I where %s', name, case name
+            when 'orders' then 'id = any($1)'
+            when 'payments' then $c$order_id = any($1) and (state = 'open' and gateway <> 'none') is not true$c$
+            when 'refunds' then 'order_id = any($1) and succeeded_at is not null'
+            else 'order_id = any($1)' end) using ids;
+        get diagnostics count = row_count;
+        deleted := deleted || jsonb_build_object(name, count);
+    end loop;
+end
+$$;

@@ -1,0 +1,112 @@
+-- The watch: the switch between watching and closing, and the guard that refuses changes meanwhile.
+
+-- Begins or ends the watch. Returns false if processes run in the other mode, and null if it has to be called again.
+create or replace function overdue_switch_mode(watches boolean, silent_after interval)
+returns boolean language plpgsql security definer as $$
+begin
+    lock table watch_mode in exclusive mode;
+    if watches = exists (select from watch_mode where ended_at is null) then
+        return true;
+    elsif exists (select from processes where seen_at > clock_timestamp() - silent_after) then
+        return false;
+    elsif watches then
+        if overdue_add_guard() then
+            return null;
+        end if;
+        perform overdue_begin_watch();
+    else
+        perform overdue_end_watch();
+    end if;
+    return true;
+end
+$$;
+
+-- Begins the watch. Older programs know no watch, so the schema counts as too new for them while it lasts.
+create or replace function overdue_begin_watch() returns void language plpgsql as $$
+begin
+    while overdue_add_guard() loop
+    end loop;
+    delete from watch_mode;
+    truncate watched_orders, watched_trades;
+    insert into watch_mode (is_first) select not exists (select from idempotency_keys) and not exists (select from refunds);
+    -- Trades of orders that Overdue has ended may still be paid, and the watch reports that.
+    insert into watched_orders (order_id, next_read_at)
+    select distinct p.order_id, statement_timestamp() from payments p, watch_mode m
+    where not m.is_first and p.state = 'open' and p.gateway <> 'none';
+    update order_book set held_before = 'infinity', switched_at = 'infinity';
+    update overdue_migrations set oldest_program = version where version = 29;
+end
+$$;
+
+-- Ends the watch. Orders that were due in the last hour close, so that none falls between the shop's own job and Overdue. Older ones are
+-- held.
+create or replace function overdue_end_watch() returns void language plpgsql as $$
+declare
+    now constant timestamptz := clock_timestamp();
+    cut constant timestamptz := now - interval '1 hour';
+    is_remote constant boolean := exists (select from order_book where is_elsewhere);
+begin
+    update watch_mode
+    set ended_at = now, armed_at = null, (closed_at_once, held) = (
+        select count(*) filter (where at >= cut), count(*) filter (where at < cut)
+        from (select payment_deadline as at from orders where not is_remote and status = 'pending' and payment_deadline < now
+              union all
+              select payment_deadline from watched_orders where is_remote and status = 'pending' and payment_deadline < now) due);
+    if exists (select from order_book where not is_elsewhere) then
+        -- Finds the orders for which no stock is reserved.
+        perform overdue_first_start();
+    end if;
+    update order_book
+    set registered_at = now, switched_at = now, held_before = cut, old_before = case when place is not null then cut end, old_orders = null;
+    update overdue_migrations set oldest_program = 18 where version = 29;
+end
+$$;
+
+-- Adds one missing trigger of the guard of the watch. Returns false if none is missing. Views cannot have such triggers, but every change
+-- of an order also writes its log or a key. Before a remote order is closed, its row in `orders` is written. Refunds that have begun may go
+-- on. Each call locks one table, for a short time: a transaction that locked several could deadlock with a checkout.
+create or replace function overdue_add_guard() returns boolean language plpgsql set lock_timeout = '500ms' as $$
+declare
+    is_ours constant text := $w$(current_setting('overdue.is_program', true) = 'on' or current_setting('enable_material') = 'off')$w$;
+    guard record;
+begin
+    select c.oid::regclass as relation, g.* into guard
+    from (select unnest('{orders, order_items, inventory, payments, order_log, idempotency_keys, shop_closes}'::text[]),
+                 'watch_guard', 'insert or update or delete', 'statement', is_ours
+          union all select 'refunds', 'watch_guard', 'insert or delete', 'statement', is_ours
+          union all select 'refunds', 'watch_guard_rows', 'update', 'row', is_ours || $w$
+            and old.state not in ('requested', 'processing')$w$
+         ) as g (table_name, name, events, level, condition)
+    join pg_class c on c.oid = to_regclass(g.table_name) and c.relkind in ('r', 'p') and has_table_privilege(c.oid, 'trigger')
+    where not exists (select from pg_trigger t where t.tgrelid = c.oid and t.tgname = g.name)
+    order by g.table_name desc;
+    if not found then
+        return false;
+    end if;
+    execute format('create trigger %I before %s on %s for each %s when (%s) execute function overdue_watch_guard()',
+        guard.name, guard.events, guard.relation, guard.level, guard.condition);
+    return true;
+end
+$$;
+
+-- Refuses changes by Overdue while the deployment watches. Sessions of Overdue set `overdue.is_program`. Programs before this migration do
+-- not, and are recognised by the settings of the sessions in which they settle orders. The shop's own sessions pass.
+create or replace function overdue_watch_guard() returns trigger language plpgsql security definer as $$
+begin
+    if current_setting('overdue.is_program', true) = 'on'
+        or (current_setting('lock_timeout'), current_setting('enable_mergejoin')) = ('300ms', 'off') then
+        perform overdue_refuse_while_watching();
+    end if;
+    return case when tg_level = 'ROW' then new end;
+end
+$$;
+
+-- Fails with OV007 if the deployment watches.
+create or replace function overdue_refuse_while_watching() returns void language plpgsql security definer as $$
+begin
+    if exists (select from watch_mode where is_only and ended_at is null) then
+        raise exception using errcode = 'OV007',
+            message = 'Overdue only watches, and changes no order, stock, payment or refund: docs/deploy.md describes how to switch over';
+    end if;
+end
+$$;
