@@ -10,7 +10,7 @@
 //! | `timers` | deadlines without an order |
 //! | `reminders` | reminders before the deadline |
 //! | `money` | gateways, trades and refunds |
-//! | `parked` | messages that wait for a person |
+//! | `parked` | messages that wait for an operator |
 //! | `mode` | whether the deployment watches or closes |
 //! | `watch` | what it would have done while it watched |
 //! | `check` | checks for doctor, audit and metrics |

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use database::Client;
+use postgres_from_row::FromRow;
 use serde::Serialize;
 use time::OffsetDateTime;
 
@@ -19,7 +20,7 @@ pub enum Mode {
 }
 
 /// Present or last watch of a deployment.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, FromRow)]
 pub struct WatchPeriod {
     /// Start of the watch.
     #[serde(with = "time::serde::rfc3339")]
@@ -56,9 +57,6 @@ pub const WATCHING: &str =
 /// Statement that lets its transaction pass the guard of the watch.
 pub(crate) const UNGUARDED: &str = "set local overdue.is_program = off";
 
-/// Time limit of a switch, which may have to read all pending orders.
-const SWITCH_MAX: Duration = Duration::from_mins(10);
-
 impl Mode {
     /// Returns the mode of the deployment.
     pub async fn of(client: &Client) -> Result<Self, StoreError> {
@@ -85,17 +83,7 @@ pub async fn watch_period(client: &Client) -> Result<Option<WatchPeriod>, StoreE
     let find = "select begun_at, ended_at, closed_at_once, held, is_first, armed_at is not null as is_armed,
                        listed_at is not null as is_listed, closing_problem
                 from watch_mode where is_only";
-    let Some(row) = client.query(find, &[]).await?.pop() else { return Ok(None) };
-    Ok(Some(WatchPeriod {
-        begun_at: row.try_get("begun_at")?,
-        ended_at: row.try_get("ended_at")?,
-        closed_at_once: row.try_get("closed_at_once")?,
-        held: row.try_get("held")?,
-        is_first: row.try_get("is_first")?,
-        is_armed: row.try_get("is_armed")?,
-        is_listed: row.try_get("is_listed")?,
-        closing_problem: row.try_get("closing_problem")?,
-    }))
+    Ok(client.query_as(find, &[]).await?.pop())
 }
 
 /// Switches the deployment to this mode. Returns false, and changes nothing, while processes run in the other one,
@@ -107,17 +95,11 @@ pub async fn switch_mode(client: &Client, mode: Mode, silent_after: Duration) ->
     // By a wrong clock, living processes could count as silent, and the wrong orders would be held.
     DatabaseClock::default().query(client).await?;
     let (watches, silent_s) = (mode == Mode::Watching, silent_after.as_secs_f64());
-    let client = client.clone().answering_within(SWITCH_MAX);
+    let switch = "select overdue_switch_mode($1, $2 * interval '1 second')";
+    // The first watch adds its triggers first, each in a transaction of its own.
     loop {
-        let switched = client.within(async |client| {
-            let transaction = client.transaction().await?;
-            transaction.batch_execute("set local statement_timeout = 0").await?;
-            let switch = "select overdue_switch_mode($1, $2 * interval '1 second')";
-            let is_switched = transaction.query_one(switch, &[&watches, &silent_s]).await?.try_get(0)?;
-            transaction.commit().await.map(|()| is_switched)
-        });
-        // The first watch adds its triggers first, each in a transaction of its own.
-        if let Some(is_switched) = switched.await? {
+        let row = client.long_transaction(async |client| client.query_one(switch, &[&watches, &silent_s]).await);
+        if let Some(is_switched) = row.await?.try_get(0)? {
             return Ok(is_switched);
         }
     }

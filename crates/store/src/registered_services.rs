@@ -36,17 +36,14 @@ pub async fn register_services(
     let Some(here) = places.first().map(TablePlace::mark) else { return Ok(Vec::new()) };
     let names: Vec<&str> = services.iter().map(|(name, _)| *name).collect();
     let fingerprints: Vec<String> = services.iter().map(|(_, url)| HEXLOWER.encode(&Sha256::digest(url))).collect();
-    let rows = client.within(async |client| {
-        let register = "insert into registered_services (kind, fingerprint, name, owner)
-                        select $1, s.fingerprint, s.name, $4 from unnest($2::text[], $3::text[]) as s (fingerprint, name)
-                        on conflict do nothing";
-        client.execute(register, &[&kind.as_str(), &fingerprints, &names, &here]).await?;
-        let find = "select s.name, r.owner from unnest($2::text[], $3::text[]) as s (fingerprint, name)
-                    join registered_services r on r.kind = $1 and r.fingerprint = s.fingerprint";
-        client.query(find, &[&kind.as_str(), &fingerprints, &names]).await
-    });
+    let register = "insert into registered_services (kind, fingerprint, name, owner)
+                    select $1, s.fingerprint, s.name, $4 from unnest($2::text[], $3::text[]) as s (fingerprint, name)
+                    on conflict do nothing";
+    client.execute(register, &[&kind.as_str(), &fingerprints, &names, &here]).await?;
+    let find = "select s.name, r.owner from unnest($2::text[], $3::text[]) as s (fingerprint, name)
+                join registered_services r on r.kind = $1 and r.fingerprint = s.fingerprint";
     let mut foreign = Vec::new();
-    for row in rows.await? {
+    for row in client.query(find, &[&kind.as_str(), &fingerprints, &names]).await? {
         let name = row.try_get(0)?;
         foreign.extend(foreign_owner(&places, row.try_get(1)?).map(|owner| (name, owner)));
     }
@@ -57,9 +54,7 @@ pub async fn register_services(
 /// registered them.
 pub async fn claim_registrations(client: &Client) -> Result<(), StoreError> {
     let Some(here) = table_places(client).await?.first().map(TablePlace::mark) else { return Ok(()) };
-    let claim = client.within(async |client| {
-        client.execute("update gateways set owner = $1 where owner is distinct from $1", &[&here]).await?;
-        client.execute("update registered_services set owner = $1 where owner is distinct from $1", &[&here]).await
-    });
-    Ok(claim.await.map(drop)?)
+    client.execute("update gateways set owner = $1 where owner is distinct from $1", &[&here]).await?;
+    client.execute("update registered_services set owner = $1 where owner is distinct from $1", &[&here]).await?;
+    Ok(())
 }

@@ -1,4 +1,5 @@
 use database::Client;
+use postgres_from_row::FromRow;
 use serde::Serialize;
 use time::OffsetDateTime;
 
@@ -11,7 +12,7 @@ pub struct StoppedEndpoints {
 }
 
 /// Endpoint that gets no events.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, FromRow)]
 pub struct StoppedEndpoint {
     /// Name of the endpoint.
     pub name: String,
@@ -20,7 +21,7 @@ pub struct StoppedEndpoint {
     pub stopped_at: OffsetDateTime,
     /// Reason for stopping the endpoint.
     pub reason: String,
-    /// Part of the program, or person, that stopped the endpoint.
+    /// Part of the program, or operator, that stopped the endpoint.
     pub stopped_by: String,
 }
 
@@ -34,17 +35,7 @@ impl StoppedEndpoints {
     /// Returns all stopped endpoints by ascending name.
     pub async fn all(&self) -> Result<Vec<StoppedEndpoint>, StoreError> {
         let all = "select name, stopped_at, reason, stopped_by from webhook_endpoints order by name";
-        let rows = self.client.query(all, &[]).await?;
-        let endpoint = |row: &tokio_postgres::Row| {
-            Ok(StoppedEndpoint {
-                name: row.try_get("name")?,
-                stopped_at: row.try_get("stopped_at")?,
-                reason: row.try_get("reason")?,
-                stopped_by: row.try_get("stopped_by")?,
-            })
-        };
-        let endpoints: Result<_, tokio_postgres::Error> = rows.iter().map(endpoint).collect();
-        Ok(endpoints?)
+        Ok(self.client.query_as(all, &[]).await?)
     }
 
     /// Stops an endpoint and announces that by an event. Returns false if the endpoint was already stopped.

@@ -1,12 +1,13 @@
 //! Places of Overdue's tables on a server, as numbers that a copy of the database does not share.
 
-use database::Client;
+use database::{CallError, Client};
+use postgres_from_row::FromRow;
 use tokio_postgres::error::SqlState;
 
 use crate::StoreError;
 
 /// Schema with tables of Overdue, or another database of the same server.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, FromRow)]
 pub struct TablePlace {
     /// Identifier of the PostgreSQL cluster. A standby has the same, and `pg_upgrade` creates a new one.
     pub server: String,
@@ -49,36 +50,26 @@ pub fn foreign_owner(places: &[TablePlace], mark: &str) -> Option<String> {
 /// Returns the place of the tables that this client uses, and then other places on the same server that may have tables
 /// of Overdue. Returns nothing if the server does not let this user query them.
 pub async fn table_places(client: &Client) -> Result<Vec<TablePlace>, StoreError> {
-    let rows = client.within(async |client| {
-        let places = "with here as (
-                 select s.system_identifier::text as server, d.oid::bigint as database, c.relnamespace::bigint as schema
-                 from pg_control_system() s, pg_database d, pg_class c
-                 where d.datname = current_database() and c.oid = to_regclass('overdue_migrations')
-             )
-             select server, database, schema, 'this database' as name, 0 as rank from here
-             union all
-             select here.server, here.database, n.oid::bigint, 'the schema ' || n.nspname, 1
-             from here, pg_class c join pg_namespace n on n.oid = c.relnamespace
-             where c.relname = 'overdue_migrations' and n.oid::bigint <> here.schema
-             union all
-             select here.server, d.oid::bigint, 0, 'the database ' || d.datname, 2
-             from here, pg_database d where d.oid::bigint <> here.database and not d.datistemplate
-             order by rank, name limit 1000";
-        match client.query(places, &[]).await {
-            // Some database services deny these queries.
-            Err(error) if matches!(error.code(), Some(code) if *code == SqlState::INSUFFICIENT_PRIVILEGE || *code == SqlState::FEATURE_NOT_SUPPORTED || *code == SqlState::UNDEFINED_FUNCTION) => Ok(Vec::new()),
-            rows => rows,
-        }
-    });
-    let place = |row: &tokio_postgres::Row| {
-        Ok(TablePlace {
-            server: row.try_get("server")?,
-            database: row.try_get("database")?,
-            schema: row.try_get("schema")?,
-            name: row.try_get("name")?,
-        })
-    };
-    Ok(rows.await?.iter().map(place).collect::<Result<_, tokio_postgres::Error>>()?)
+    let places = "with here as (
+             select s.system_identifier::text as server, d.oid::bigint as database, c.relnamespace::bigint as schema
+             from pg_control_system() s, pg_database d, pg_class c
+             where d.datname = current_database() and c.oid = to_regclass('overdue_migrations')
+         )
+         select server, database, schema, 'this database' as name, 0 as rank from here
+         union all
+         select here.server, here.database, n.oid::bigint, 'the schema ' || n.nspname, 1
+         from here, pg_class c join pg_namespace n on n.oid = c.relnamespace
+         where c.relname = 'overdue_migrations' and n.oid::bigint <> here.schema
+         union all
+         select here.server, d.oid::bigint, 0, 'the database ' || d.datname, 2
+         from here, pg_database d where d.oid::bigint <> here.database and not d.datistemplate
+         order by rank, name limit 1000";
+    // Some database services deny these queries.
+    let denials = [SqlState::INSUFFICIENT_PRIVILEGE, SqlState::FEATURE_NOT_SUPPORTED, SqlState::UNDEFINED_FUNCTION];
+    match client.query_as(places, &[]).await {
+        Err(CallError::Driver(error)) if error.code().is_some_and(|code| denials.contains(code)) => Ok(Vec::new()),
+        places => Ok(places?),
+    }
 }
 
 #[cfg(test)]

@@ -17,7 +17,7 @@ where r.refund_no = due.refund_no
 returning r.refund_no, r.order_id, r.gateway, r.trade_no, r.transaction_id, r.amount_minor, r.currency, r.reason,
           r.state, r.attempts,
           -- The order had ended when the refund was requested, and the shop has accepted the payment since. If it does not say
-          -- which, a person can still have the refund retried.
+          -- which, an operator can still have the refund retried.
           r.state = 'requested' and exists (
               select from orders o
               where o.id = r.order_id collate "default" and o.status::text = 'paid'

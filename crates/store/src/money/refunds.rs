@@ -3,15 +3,14 @@
 
 use std::time::Duration;
 
-use database::Client;
+use database::{Arguments, Client};
 use order::{Money, OrderId};
 use serde::Serialize;
 use time::OffsetDateTime;
 use tokio_postgres::Row;
-use tokio_postgres::types::ToSql;
 
 use crate::StoreError;
-use crate::sql::agreeing_array;
+use crate::sql::{agreeing_array, seconds};
 
 /// Refunds of payments that do not pay an order.
 #[derive(Clone)]
@@ -40,11 +39,11 @@ pub struct DueRefund {
     pub step: RefundStep,
     /// Attempts without a result since the last progress.
     pub attempts: u32,
-    /// Time since the refund was recorded or, if a person had it retried, since then.
+    /// Time since the refund was recorded or, if an operator had it retried, since then.
     pub age: Duration,
     /// True if the shop has marked the order as paid with this payment since. It must not go back then.
     pub is_kept: bool,
-    /// True if the order had ended before the payment arrived, and no person has had the refund retried.
+    /// True if the order had ended before the payment arrived, and no operator has had the refund retried.
     pub is_late: bool,
 }
 
@@ -73,7 +72,7 @@ pub enum RefundProgress {
     },
     /// The money has arrived, at this time if the gateway reports it.
     Succeeded(Option<OffsetDateTime>),
-    /// A person must decide, for this reason.
+    /// An operator must decide, for this reason.
     NeedsPerson(String),
 }
 
@@ -110,7 +109,7 @@ pub struct RefundRecord {
     pub succeeded_at: Option<OffsetDateTime>,
     /// True if the gateway has refunded money that could not be credited.
     pub went_back: bool,
-    /// Report that the gateway has signed, if a person must read it.
+    /// Report that the gateway has signed, if an operator must read it.
     pub said: Option<String>,
     /// Time of the next attempt, unless the refund has ended.
     #[serde(with = "time::serde::rfc3339")]
@@ -161,14 +160,11 @@ impl Refunds {
 
     /// Returns refunds, the newest first. `None` stands for any state.
     pub async fn list(&self, state: Option<&str>, count_max: i64) -> Result<Vec<RefundRecord>, StoreError> {
-        self.records(
-            "$1::text is null or state = $1 order by created_at desc, refund_no limit $2",
-            &[&state, &count_max],
-        )
-        .await
+        let condition = "$1::text is null or state = $1 order by created_at desc, refund_no limit $2";
+        self.records(condition, &[&state, &count_max]).await
     }
 
-    /// Returns refunds that need a person, the oldest first, starting after the refund with this time and number.
+    /// Returns refunds that need an operator, the oldest first, starting after the refund with this time and number.
     pub async fn needing_person(
         &self,
         after: Option<(OffsetDateTime, &str)>,
@@ -190,7 +186,7 @@ impl Refunds {
         Ok(self.records("refund_no = $1", &[&refund_no]).await?.pop())
     }
 
-    async fn records(&self, condition: &str, values: &[&(dyn ToSql + Sync)]) -> Result<Vec<RefundRecord>, StoreError> {
+    async fn records(&self, condition: &str, values: Arguments<'_>) -> Result<Vec<RefundRecord>, StoreError> {
         let list = format!(
             "select refund_no, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason, state, problem,
                  attempts, created_at, succeeded_at, went_back, said, next_attempt_at
@@ -200,8 +196,8 @@ impl Refunds {
         Ok(rows.iter().map(record).collect::<Result<_, _>>()?)
     }
 
-    /// Requests a refund that needed a person again, under the same number. Returns false if no refund with this number
-    /// needs a person, or if its money could not be credited, so that there is nothing to request.
+    /// Requests a refund that needed an operator again, under the same number. Returns false if no refund with this number
+    /// needs an operator, or if its money could not be credited, so that there is nothing to request.
     pub async fn retry(&self, refund_no: &str) -> Result<bool, StoreError> {
         let retry = "update refunds
                      set state = 'requested', attempts = 0, next_attempt_at = clock_timestamp(),
@@ -210,7 +206,7 @@ impl Refunds {
         Ok(self.client.execute(retry, &[&refund_no]).await? == 1)
     }
 
-    /// Requests all refunds again at once that needed a person or wait for their next attempt, as after the merchant
+    /// Requests all refunds again at once that needed an operator or wait for their next attempt, as after the merchant
     /// has deposited money at the gateway. Returns their number.
     pub async fn retry_all(&self) -> Result<u64, StoreError> {
         let retry = "update refunds
@@ -221,8 +217,8 @@ impl Refunds {
         Ok(self.client.replanning().execute(retry, &[]).await?)
     }
 
-    /// Marks a refund that needed a person as resolved, and stores the note. Returns false if no refund with this
-    /// number needs a person.
+    /// Marks a refund that needed an operator as resolved, and stores the note. Returns false if no refund with this
+    /// number needs an operator.
     pub async fn resolve(&self, refund_no: &str, note: &str) -> Result<bool, StoreError> {
         let resolve = "update refunds
                        set state = 'succeeded', succeeded_at = clock_timestamp(), updated_at = clock_timestamp(),
@@ -251,7 +247,7 @@ fn due_refund(row: &Row) -> Result<Option<DueRefund>, tokio_postgres::Error> {
         attempts: u32::try_from(row.try_get::<_, i32>("attempts")?).unwrap_or(0),
         is_kept: row.try_get("is_kept")?,
         is_late: row.try_get("is_late")?,
-        age: Duration::try_from_secs_f64(row.try_get("age_s")?).unwrap_or_default(),
+        age: seconds(row.try_get("age_s")?),
     }))
 }
 

@@ -3,6 +3,7 @@ use order::OrderId;
 
 use crate::StoreError;
 use crate::orders::registered_order_location;
+use crate::sql::order_ids;
 
 /// Trades at gateways, by which notifications find their orders.
 #[derive(Clone)]
@@ -26,12 +27,7 @@ impl Trades {
                  select id from orders
                  where id = $1 and not exists (select from named)
                    and not exists (select from order_book where is_elsewhere)";
-        let rows = self.client.query(find, &[&trade_no, &gateway]).await?;
-        let mut orders = Vec::new();
-        for row in rows {
-            orders.extend(OrderId::new(row.try_get("id")?).ok());
-        }
-        Ok(orders)
+        order_ids(&self.client.query(find, &[&trade_no, &gateway]).await?, "id")
     }
 
     /// Returns true if orders are in a service of the shop. The database then gets a row for an order when it is due,

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
-use database::Client;
+use database::{Arguments, Client};
+use postgres_from_row::FromRow;
 use time::OffsetDateTime;
 use tokio_postgres::Row;
-use tokio_postgres::types::ToSql;
 
 use crate::StoreError;
+use crate::sql::seconds;
 
 /// Recorded actions of a database.
 #[derive(Clone)]
@@ -16,7 +17,7 @@ pub struct OperatorActions {
 }
 
 /// Action to record.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, FromRow)]
 pub struct NewAction {
     /// Name of the operator.
     pub operator: String,
@@ -122,14 +123,13 @@ impl OperatorActions {
     /// Inserts an action and returns its ID, or `None` if only one may run at a time and one is running.
     async fn insert(&self, action: &NewAction, state: &str, after: Option<&str>) -> Result<Option<i64>, StoreError> {
         let NewAction { operator, role, address, action, subject, note, before, total } = action;
-        let values: [&(dyn ToSql + Sync); 10] =
-            [operator, role, address, action, subject, note, before, total, &state, &after];
+        let values: Arguments<'_> = &[operator, role, address, action, subject, note, before, total, &state, &after];
         let insert =
             "insert into operator_actions (operator, role, address, action, subject, note, before, total, state, after)
                       values ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)
                       on conflict (action) where state = 'begun' and action in ('doctor.run', 'audit.run') do nothing
                       returning id";
-        let row = self.client.query(insert, &values).await?.pop();
+        let row = self.client.query(insert, values).await?.pop();
         Ok(row.map(|row| row.try_get(0)).transpose()?)
     }
 
@@ -195,7 +195,7 @@ impl OperatorActions {
         Ok(())
     }
 
-    async fn rows(&self, condition: &str, values: &[&(dyn ToSql + Sync)]) -> Result<Vec<ActionRow>, StoreError> {
+    async fn rows(&self, condition: &str, values: Arguments<'_>) -> Result<Vec<ActionRow>, StoreError> {
         let statement = format!("select {COLUMNS} from operator_actions {condition}");
         let rows = self.client.query(&statement, values).await?;
         rows.iter().map(action_row).collect()
@@ -220,19 +220,10 @@ fn action_row(row: &Row) -> Result<ActionRow, StoreError> {
     Ok(ActionRow {
         id: row.try_get("id")?,
         at: row.try_get("at")?,
-        action: NewAction {
-            operator: row.try_get("operator")?,
-            role: row.try_get("role")?,
-            address: row.try_get("address")?,
-            action: row.try_get("action")?,
-            subject: row.try_get("subject")?,
-            note: row.try_get("note")?,
-            before: row.try_get("before")?,
-            total: row.try_get("total")?,
-        },
+        action: NewAction::try_from_row(row)?,
         state: row.try_get("state")?,
         after: row.try_get("after")?,
         handled: row.try_get("handled")?,
-        silent_for: Duration::try_from_secs_f64(row.try_get("silent_s")?).unwrap_or_default(),
+        silent_for: seconds(row.try_get("silent_s")?),
     })
 }

@@ -3,6 +3,7 @@
 use database::Client;
 use time::OffsetDateTime;
 
+use crate::sql::bigint;
 use crate::{StoreError, has_sweep_leader};
 
 /// Count with a maximum.
@@ -42,7 +43,7 @@ pub struct Overview {
     pub timers_overdue: Waiting,
     /// Timers that are armed and due in the next hour.
     pub timers_due: Count,
-    /// Refunds that need a person.
+    /// Refunds that need an operator.
     pub refunds: Waiting,
     /// Refunds that their gateway has not accepted for an hour or more.
     pub refunds_waiting: Waiting,
@@ -53,51 +54,6 @@ pub struct Overview {
 /// Maximum up to which items are counted.
 pub const COUNT_MAX: u64 = 10_000;
 
-/// Counts everything by one statement. `$1` is `COUNT_MAX + 1`, which limits the index entries that each part reads.
-const OVERVIEW: &str = "
-    select clock_timestamp() as now,
-        overdue.count as overdue_count, overdue.oldest as overdue_oldest,
-        due_in_an_hour.count as due_in_an_hour_count, due_in_an_hour.oldest as due_in_an_hour_oldest,
-        due_in_an_hour.soon as due_in_minutes_count,
-        timeouts.count as timeouts_count, timeouts.oldest as timeouts_oldest,
-        events.count as events_count, events.oldest as events_oldest,
-        timers_overdue.count as timers_overdue_count, timers_overdue.oldest as timers_overdue_oldest,
-        timers_due.count as timers_due_count, timers_due.oldest as timers_due_oldest,
-        refunds.count as refunds_count, refunds.oldest as refunds_oldest,
-        refunds_waiting.count as refunds_waiting_count, refunds_waiting.oldest as refunds_waiting_oldest
-    from
-        (select count(*) as count, min(at) as oldest from (
-        select greatest(payment_deadline, '2000-01-01Z') as at from orders
-        where status = 'pending' and payment_deadline < statement_timestamp() - interval '1 minute'
-          and payment_deadline >= coalesce((select held_before from order_book where is_only and switched_at is not null), '-infinity')
-        order by payment_deadline limit $1) each_one) overdue,
-        (select count(*) as count, null::timestamptz as oldest,
-                count(*) filter (where at < statement_timestamp() + interval '5 minutes') as soon
-         from (
-        select payment_deadline as at from orders
-        where status = 'pending' and payment_deadline >= statement_timestamp()
-          and payment_deadline < statement_timestamp() + interval '1 hour'
-        order by payment_deadline limit $1) each_one) due_in_an_hour,
-        (select count(*) as count, min(at) as oldest from (
-        select created_at as at from outbox where event is null order by id limit $1) each_one) timeouts,
-        (select count(*) as count, min(at) as oldest from (
-        select created_at as at from outbox where event is not null order by id limit $1) each_one) events,
-        (select count(*) as count, min(at) as oldest from (
-        select due_at as at from timers
-        where state = 'armed' and due_at < statement_timestamp() - interval '1 minute'
-          and changed_at < statement_timestamp() - interval '1 minute'
-        order by timers.due_at limit $1) each_one) timers_overdue,
-        (select count(*) as count, min(at) as oldest from (
-        select null::timestamptz as at from timers
-        where state = 'armed' and due_at >= statement_timestamp() and due_at < statement_timestamp() + interval '1 hour'
-        order by timers.due_at limit $1) each_one) timers_due,
-        (select count(*) as count, min(at) as oldest from (
-        select created_at as at from refunds where state = 'needs_person' order by created_at limit $1) each_one) refunds,
-        (select count(*) as count, min(at) as oldest from (
-        select coalesce(retried_at, created_at) as at from refunds
-        where state in ('requested', 'processing') and state = 'requested'
-          and coalesce(retried_at, created_at) < statement_timestamp() - interval '1 hour' limit $1) each_one) refunds_waiting";
-
 impl Count {
     fn of(counted: i64) -> Self {
         let counted = u64::try_from(counted).unwrap_or_default();
@@ -107,8 +63,8 @@ impl Count {
 
 /// Returns the current state.
 pub async fn overview(client: &Client) -> Result<Overview, StoreError> {
-    let bound = i64::try_from(COUNT_MAX + 1).unwrap_or(i64::MAX);
-    let row = client.query_one(OVERVIEW, &[&bound]).await?;
+    let bound = bigint(COUNT_MAX + 1);
+    let row = client.query_one(include_str!("overview.sql"), &[&bound]).await?;
     let count = |name: &str| -> Result<Count, StoreError> {
         Ok(Count::of(row.try_get::<_, i64>(format!("{name}_count").as_str())?))
     };
@@ -133,9 +89,8 @@ pub async fn overview(client: &Client) -> Result<Overview, StoreError> {
 /// Returns the numbers of timeouts and of event rows about an order among the oldest [`COUNT_MAX`] rows of the outbox.
 /// A row with several events counts only for its first order.
 pub async fn waiting_in_outbox(client: &Client, id: &str) -> Result<(i64, i64), StoreError> {
-    let bound = i64::try_from(COUNT_MAX).unwrap_or(i64::MAX);
     let waiting = "select count(*) filter (where event is null), count(*) filter (where event is not null)
                    from (select order_id, event from outbox order by id limit $2) oldest where order_id = $1";
-    let row = client.query_one(waiting, &[&id, &bound]).await?;
+    let row = client.query_one(waiting, &[&id, &bigint(COUNT_MAX)]).await?;
     Ok((row.try_get(0)?, row.try_get(1)?))
 }

@@ -10,6 +10,7 @@ use time::OffsetDateTime;
 use tokio_postgres::Row;
 use tokio_postgres::types::ToSql;
 
+use crate::sql::{bigint, seconds};
 use crate::{CircuitState, CircuitTarget, Lateness, StoreError};
 
 /// Processes that use a database.
@@ -115,16 +116,14 @@ impl Processes {
     /// # Errors
     /// [`StoreError`] if the heartbeat was not recorded, or if the result is unknown. It can be repeated safely.
     pub async fn record_heartbeat(&self, beat: &Heartbeat) -> Result<Vec<ProbeRequest>, StoreError> {
-        let json =
-            |value: Result<String, serde_json::Error>, otherwise: &str| value.unwrap_or_else(|_| otherwise.to_owned());
-        let counters = json(serde_json::to_string(&beat.counters), "{}");
+        let counters = serde_json::json!(beat.counters).to_string();
         // The text of a fault may come from a gateway. PostgreSQL accepts no zero character, not even in JSON.
         let mut circuits = beat.circuits.clone();
         circuits.iter_mut().filter_map(|circuit| circuit.fault.as_mut()).for_each(|fault| fault.retain(|c| c != '\0'));
-        let circuits = json(serde_json::to_string(&circuits), "[]");
-        let late: Vec<i64> = beat.lateness.counts.iter().copied().map(signed).collect();
-        let (pid, max_ms) = (i64::from(beat.pid), i64::try_from(beat.lateness.max.as_millis()).unwrap_or(i64::MAX));
-        let (fired, rescued) = (signed(beat.fired), signed(beat.rescued));
+        let circuits = serde_json::json!(circuits).to_string();
+        let late: Vec<i64> = beat.lateness.counts.iter().copied().map(bigint).collect();
+        let (pid, max_ms) = (i64::from(beat.pid), bigint(beat.lateness.max.as_millis()));
+        let (fired, rescued) = (bigint(beat.fired), bigint(beat.rescued));
         let values: [&(dyn ToSql + Sync); 15] = [
             &beat.id,
             &beat.host,
@@ -233,9 +232,6 @@ fn probe(row: &Row) -> Result<Option<ProbeRequest>, StoreError> {
 }
 
 fn process(row: &Row) -> Result<ProcessRow, StoreError> {
-    let seconds = |name: &str| -> Result<Duration, StoreError> {
-        Ok(Duration::try_from_secs_f64(row.try_get::<_, f64>(name)?).unwrap_or_default())
-    };
     let heartbeat = Heartbeat {
         id: row.try_get("id")?,
         host: row.try_get("host")?,
@@ -256,8 +252,8 @@ fn process(row: &Row) -> Result<ProcessRow, StoreError> {
     Ok(ProcessRow {
         heartbeat,
         seen_at: row.try_get("seen_at")?,
-        silent_for: seconds("silent_s")?,
-        up_for: seconds("up_s")?,
+        silent_for: seconds(row.try_get("silent_s")?),
+        up_for: seconds(row.try_get("up_s")?),
     })
 }
 
@@ -278,10 +274,6 @@ impl ProcessRow {
 fn lateness(counts: Vec<i64>, max_ms: i64) -> Lateness {
     let counts = counts.into_iter().map(unsigned).collect();
     Lateness { counts, max: Duration::from_millis(unsigned(max_ms)) }
-}
-
-fn signed(number: u64) -> i64 {
-    i64::try_from(number).unwrap_or(i64::MAX)
 }
 
 fn unsigned(number: i64) -> u64 {

@@ -1,4 +1,4 @@
-//! Log of the steps of single orders, for people who examine them. No order depends on it, and no call waits for it:
+//! Log of the steps of single orders, for operators who examine them. No order depends on it, and no call waits for it:
 //! steps are written in batches some moments later, and in a burst some are left out. Writing every step of every order
 //! would cost about a fifth of the throughput.
 
@@ -9,10 +9,10 @@ use std::time::{Duration, Instant};
 
 use database::Client;
 use governor::{DefaultDirectRateLimiter, Quota, RateLimiter};
+use postgres_from_row::FromRow;
 use time::OffsetDateTime;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
-use tokio_postgres::Row;
 use tokio_util::sync::CancellationToken;
 
 use crate::StoreError;
@@ -65,7 +65,7 @@ struct Step {
 }
 
 /// Stored step.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, FromRow)]
 pub struct OrderStepRow {
     /// Time of the step, by the database's clock.
     pub at: OffsetDateTime,
@@ -215,24 +215,14 @@ impl StepLogWriter {
             let ages: Vec<f64> = steps.iter().map(|step| step.at.elapsed().as_secs_f64()).collect();
             client.execute(&insert, &[&subjects, &names, &actors, &details, &ages]).await
         });
-        written.await?;
-        Ok(())
+        Ok(written.await.map(drop)?)
     }
 }
 
 /// Returns the last `count_max` steps of an order or timer, the oldest first.
 pub async fn order_steps(client: &Client, subject: &str, count_max: i64) -> Result<Vec<OrderStepRow>, StoreError> {
     let newest = "select at, step, actor, detail from order_trail where subject = $1 order by id desc limit $2";
-    let rows = client.query(newest, &[&subject, &count_max]).await?;
-    let step = |row: &Row| {
-        Ok(OrderStepRow {
-            at: row.try_get("at")?,
-            step: row.try_get("step")?,
-            actor: row.try_get("actor")?,
-            detail: row.try_get("detail")?,
-        })
-    };
-    let mut steps = rows.iter().map(step).collect::<Result<Vec<_>, tokio_postgres::Error>>()?;
+    let mut steps: Vec<OrderStepRow> = client.query_as(newest, &[&subject, &count_max]).await?;
     steps.sort_by_key(|step| step.at);
     Ok(steps)
 }

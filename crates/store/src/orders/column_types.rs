@@ -1,6 +1,7 @@
 //! Check of the column types of `orders`, `order_items` and `inventory`, which may be views over a shop's own tables.
 
 use database::Client;
+use postgres_from_row::FromRow;
 
 use crate::StoreError;
 
@@ -39,7 +40,9 @@ const STATUSES: [&str; 4] = ["pending", "paid", "cancelled", "closed"];
 
 const TEXT_ADVICE: &str = "text or varchar; a view can cast it (id::text), with an index on that expression";
 
+#[derive(FromRow)]
 struct Column {
+    #[from_row(rename = "type")]
     type_name: String,
     /// Name of the type below a domain, or of the type itself.
     base: String,
@@ -50,11 +53,9 @@ struct Column {
 /// Returns a sentence for each column of `orders`, `order_items` and `inventory` that is missing or has an unsuitable
 /// type, with the type that it must have.
 pub async fn unfit_columns(client: &Client) -> Result<Vec<String>, StoreError> {
-    let rows = client.within(async |client| client.query(include_str!("column_types.sql"), &[]).await).await?;
     let mut found = std::collections::HashMap::new();
-    for row in rows {
-        let column =
-            Column { type_name: row.try_get("type")?, base: row.try_get("base")?, labels: row.try_get("labels")? };
+    for row in client.query(include_str!("column_types.sql"), &[]).await? {
+        let column = Column::try_from_row(&row)?;
         found.insert((row.try_get::<_, String>("relation")?, row.try_get::<_, String>("name")?), column);
     }
     let column = |table: &str, name: &str| found.get(&(table.to_owned(), name.to_owned()));

@@ -5,8 +5,6 @@
 //! A deployment has one location for all orders. If the ID selected it, a mistyped ID would be searched in the wrong
 //! place, and a slow service of the shop would hold up the orders of the database.
 
-use std::time::Duration;
-
 use database::Client;
 
 use crate::sql::DatabaseClock;
@@ -69,9 +67,6 @@ pub async fn set_function_search_paths(client: &Client) -> Result<(), StoreError
     Ok(())
 }
 
-/// Time limit of the first start, which may have to read all orders.
-const FIRST_START_MAX: Duration = Duration::from_mins(10);
-
 /// Registers the location that this process has in its settings, unless one is registered. The shop's service is
 /// registered only if no order is pending in this database. If the location is the database, orders that are overdue
 /// already are held from then on ([`crate::held_orders_finding()`]). Returns the conflict with the registered location, if
@@ -88,14 +83,11 @@ pub async fn register_order_location(
         OrderLocation::ShopTables(table) => Some(table),
         _ => None,
     };
-    let client = &client.clone().answering_within(FIRST_START_MAX);
     if registered_order_location(client).await?.is_none() {
         // By a wrong clock, orders would be held that are not overdue.
         DatabaseClock::default().query(client).await?;
     }
-    let registered = client.within(async |client| {
-        let transaction = client.transaction().await?;
-        transaction.batch_execute("set local statement_timeout = 0").await?;
+    let registered = client.long_transaction(async |transaction| {
         // During a watch all orders are held, and the switch to closing takes the place of the first start.
         let register = "insert into order_book (is_elsewhere, held_before, switched_at, place)
                         select $1, coalesce(never, case when not $1 then overdue_first_start() end), never, $2
@@ -105,7 +97,7 @@ pub async fn register_order_location(
         if transaction.query("select from order_book", &[]).await?.is_empty() {
             transaction.execute(register, &[&is_remote, &place]).await?;
         }
-        transaction.commit().await
+        Ok(())
     });
     registered.await?;
     Ok(match registered_order_location(client).await? {
@@ -155,21 +147,15 @@ pub async fn reset_order_location(client: &Client, cancel: bool) -> Result<Locat
         return Ok(LocationReset::Pending(pending, location));
     }
     let is_watching = Mode::of(client).await? == Mode::Watching;
-    let cancelled = client.within(async |client| {
-        let transaction = client.transaction().await?;
+    let cancelled = client.transaction(async |transaction| {
         transaction.execute("delete from order_book", &[]).await?;
         if is_watching {
             transaction.batch_execute("delete from watched_orders; delete from watched_trades").await?;
         }
-        let cancelled = match location {
-            OrderLocation::Database => 0,
-            _ if is_watching && pending == 0 => 0,
-            OrderLocation::ShopService | OrderLocation::ShopTables(_) => {
-                transaction.execute("update orders set status = 'cancelled' where status = 'pending'", &[]).await?
-            }
-        };
-        transaction.commit().await?;
-        Ok(cancelled)
+        if !location.is_remote() || (is_watching && pending == 0) {
+            return Ok(0);
+        }
+        transaction.execute("update orders set status = 'cancelled' where status = 'pending'", &[]).await
     });
     Ok(LocationReset::Done(cancelled.await?))
 }

@@ -63,7 +63,7 @@ pub trait OrderStore: Send + Sync {
     /// `notes` has each trade once.
     async fn record_trade_notes(&self, notes: &[TradeNote]) -> Result<(), StoreError>;
 
-    /// Records money that a gateway has received and that cannot be credited, so that a person finds it among the
+    /// Records money that a gateway has received and that cannot be credited, so that an operator finds it among the
     /// refunds. The same money is recorded once.
     async fn record_unmatched_payments(&self, payments: &[UnmatchedPayment]) -> Result<(), StoreError>;
 
@@ -82,7 +82,7 @@ pub trait OrderStore: Send + Sync {
     }
 
     /// Returns true if the shop has marked this order as paid since Overdue closed it. Its payment is then not refunded
-    /// without a person.
+    /// without an operator.
     async fn is_paid_after_close(&self, id: &OrderId) -> Result<bool, StoreError> {
         let _ = id;
         Ok(false)

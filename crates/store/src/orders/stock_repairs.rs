@@ -4,11 +4,12 @@
 use std::time::Duration;
 
 use database::Client;
+use postgres_from_row::FromRow;
 
 use crate::StoreError;
 
 /// Order that was paid after it had ended, when its stock was sold to others.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, FromRow)]
 pub struct MissingStock {
     /// ID of the order.
     pub order: String,
@@ -48,9 +49,7 @@ pub async fn tidy_unreserved_orders(client: &Client) -> Result<(), StoreError> {
 
 /// Returns orders that were paid after they had ended and whose stock is missing.
 pub async fn missing_stock(client: &Client) -> Result<Vec<MissingStock>, StoreError> {
-    let missing = "select order_id, string_agg(quantity || ' x ' || sku_id, ', ' order by sku_id) from missing_stock
-                   group by order_id order by min(noted_at) limit 100";
-    let rows = client.query(missing, &[]).await?;
-    let missing = |row: &tokio_postgres::Row| Ok(MissingStock { order: row.try_get(0)?, items: row.try_get(1)? });
-    Ok(rows.iter().map(missing).collect::<Result<_, tokio_postgres::Error>>()?)
+    let missing = "select order_id as order, string_agg(quantity || ' x ' || sku_id, ', ' order by sku_id) as items
+                   from missing_stock group by order_id order by min(noted_at) limit 100";
+    Ok(client.query_as(missing, &[]).await?)
 }

@@ -1,5 +1,5 @@
 -- Drops messages that were parked because their orders or timers could not be settled, if all of these have settled
--- since. A trade that its gateway does not have needs nobody. A message that a person has restored stays. $1: reasons.
+-- since. A trade that its gateway does not have needs nobody. A message that an operator has restored stays. $1: reasons.
 -- $2: ID after which the search starts. $3: number of messages to check. Returns the number of checked messages, the last
 -- ID, and the number of dropped messages.
 with checked as materialized (

@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use tokio_postgres::types::ToSql;
+use crate::sql::Columns;
 
 /// Selection of parked messages. A message must match all fields that are set.
 #[derive(Debug, Clone, Default)]
@@ -26,7 +26,7 @@ pub struct ParkedFilter {
 /// State of a parked message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ParkedState {
-    /// The message waits for a person.
+    /// The message waits for an operator.
     Held,
     /// The message was published again.
     Requeued,
@@ -48,25 +48,21 @@ pub(crate) fn matching_page() -> String {
 }
 
 impl ParkedFilter {
-    /// Returns the minimum and the maximum age in seconds.
-    pub(crate) fn ages(&self) -> [Option<f64>; 2] {
-        [self.older_than, self.newer_than].map(|age| age.map(|age| age.as_secs_f64()))
-    }
-
-    /// Returns the arguments of [`MATCHES`].
-    pub(crate) fn values<'a>(&'a self, ages: &'a [Option<f64>; 2], state: &'a &str) -> Vec<&'a (dyn ToSql + Sync)> {
-        let [older_than, newer_than] = ages;
-        vec![
-            &self.ids,
-            &self.reason,
-            &self.order,
-            older_than,
-            &self.endpoint,
-            &self.event,
-            newer_than,
-            state,
-            &self.changed_by,
-        ]
+    /// Returns the arguments of [`MATCHES`], followed by these numbers.
+    pub(crate) fn columns(&self, state: ParkedState, numbers: &[i64]) -> Columns<'_> {
+        let mut columns: Columns<'_> = vec![
+            Box::new(&self.ids),
+            Box::new(&self.reason),
+            Box::new(&self.order),
+            Box::new(self.older_than.map(|age| age.as_secs_f64())),
+            Box::new(&self.endpoint),
+            Box::new(&self.event),
+            Box::new(self.newer_than.map(|age| age.as_secs_f64())),
+            Box::new(state.as_str()),
+            Box::new(&self.changed_by),
+        ];
+        columns.extend(numbers.iter().map(|number| Box::new(*number) as _));
+        columns
     }
 }
 

@@ -1,11 +1,11 @@
+use postgres_from_row::FromRow;
 use time::OffsetDateTime;
-use tokio_postgres::Row;
 
 use super::ParkedTable;
 use crate::StoreError;
 
 /// Summary of the held messages with the same reason.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, FromRow)]
 pub struct ParkedGroup {
     /// Reason for parking.
     pub reason: String,
@@ -27,26 +27,12 @@ impl ParkedTable {
         let groups = "select reason, count(*) as messages, min(first_at) as first_at, max(last_at) as last_at,
                           (array_agg(detail order by last_at desc))[1] as detail, max(id) as last_id
                       from parked where state = 'held' group by reason order by messages desc, reason";
-        let rows = self.client.replanning().query(groups, &[]).await?;
-        rows.iter().map(group).collect()
+        Ok(self.client.replanning().query_as(groups, &[]).await?)
     }
 
     /// Returns the held messages by reason, by ascending reason. Groups are counted up to `count_max + 1`, which means
     /// "more than `count_max`". The times are those of the rows with the lowest and the highest ID.
     pub async fn groups_up_to(&self, count_max: i64) -> Result<Vec<ParkedGroup>, StoreError> {
-        let bound = count_max.saturating_add(1);
-        let rows = self.client.query(include_str!("group_counts.sql"), &[&bound]).await?;
-        rows.iter().map(group).collect()
+        Ok(self.client.query_as(include_str!("group_counts.sql"), &[&count_max.saturating_add(1)]).await?)
     }
-}
-
-fn group(row: &Row) -> Result<ParkedGroup, StoreError> {
-    Ok(ParkedGroup {
-        reason: row.try_get("reason")?,
-        messages: row.try_get("messages")?,
-        first_at: row.try_get("first_at")?,
-        last_at: row.try_get("last_at")?,
-        detail: row.try_get("detail")?,
-        last_id: row.try_get("last_id")?,
-    })
 }

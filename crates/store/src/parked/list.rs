@@ -1,15 +1,16 @@
 //! Pages and counts of parked messages. Lists leave out bytes and headers, which may be large.
 
+use postgres_from_row::FromRow;
 use time::OffsetDateTime;
 use tokio_postgres::Row;
-use tokio_postgres::types::ToSql;
 
 use super::filter::{MATCHES, ParkedFilter, ParkedState, matching_page};
 use crate::StoreError;
 use crate::parked::{COLUMNS as ALL_COLUMNS, ParkedRow, ParkedTable, parked_row};
+use crate::sql::arguments;
 
 /// Parked message without its bytes and headers.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, FromRow)]
 pub struct ParkedEntry {
     /// ID of the message in the table.
     pub id: i64,
@@ -27,7 +28,7 @@ pub struct ParkedEntry {
     pub last_at: OffsetDateTime,
     /// State: `held`, `requeued` or `dropped`.
     pub state: String,
-    /// Reason for the last change, if no person dropped the message.
+    /// Reason for the last change, if no operator dropped the message.
     pub note: Option<String>,
     /// Time at which the message was requeued or dropped.
     pub changed_at: Option<OffsetDateTime>,
@@ -47,14 +48,14 @@ impl ParkedTable {
         range: (i64, i64),
         count_max: i64,
     ) -> Result<Vec<ParkedRow>, StoreError> {
-        self.matching_rows(ALL_COLUMNS, filter, state, range, count_max).await?.iter().map(parked_row).collect()
+        let rows = self.matching_rows(ALL_COLUMNS, filter, state, range, count_max).await?;
+        rows.iter().map(|row| Ok(parked_row(row)?)).collect()
     }
 
     /// Returns the number of messages that match the filter and the state, and the highest ID.
     pub async fn count(&self, filter: &ParkedFilter, state: ParkedState) -> Result<(i64, i64), StoreError> {
-        let (ages, state) = (filter.ages(), state.as_str());
         let count = format!("select count(*), coalesce(max(id), 0) from parked where {MATCHES}");
-        let row = self.client.replanning().query_one(&count, &filter.values(&ages, &state)).await?;
+        let row = self.client.replanning().query_one(&count, &arguments(&filter.columns(state, &[]))).await?;
         Ok((row.try_get(0)?, row.try_get(1)?))
     }
 
@@ -67,15 +68,12 @@ impl ParkedTable {
         until: i64,
         count_max: i64,
     ) -> Result<i64, StoreError> {
-        let (ages, state) = (filter.ages(), state.as_str());
-        let row = self.client.within(async |client| {
-            let count =
-                format!("select count(*) from (select from parked where {MATCHES} and id <= $10 limit $11) chosen");
-            let mut values = filter.values(&ages, &state);
-            values.extend([&until as &(dyn ToSql + Sync), &count_max]);
-            client.query_one(&count, &values).await
-        });
-        Ok(row.await?.try_get(0)?)
+        let count = format!("select count(*) from (select from parked where {MATCHES} and id <= $10 limit $11) chosen");
+        Ok(self
+            .client
+            .replanning()
+            .query_value(&count, &arguments(&filter.columns(state, &[until, count_max])))
+            .await?)
     }
 
     /// Returns the messages of [`ParkedTable::page`] without bytes and headers.
@@ -86,7 +84,8 @@ impl ParkedTable {
         range: (i64, i64),
         count_max: i64,
     ) -> Result<Vec<ParkedEntry>, StoreError> {
-        self.matching_rows(COLUMNS, filter, state, range, count_max).await?.iter().map(entry).collect()
+        let rows = self.matching_rows(COLUMNS, filter, state, range, count_max).await?;
+        rows.iter().map(|row| Ok(ParkedEntry::try_from_row(row)?)).collect()
     }
 
     /// Returns the IDs of the messages of [`ParkedTable::page`].
@@ -108,8 +107,7 @@ impl ParkedTable {
             "with of_order as materialized (select {COLUMNS} from parked where orders @> array[$1])
              select * from of_order order by id limit $2"
         );
-        let rows = self.client.query(&of_order, &[&order, &count_max]).await?;
-        rows.iter().map(entry).collect()
+        Ok(self.client.query_as(&of_order, &[&order, &count_max]).await?)
     }
 
     /// Returns these columns of the messages that match the filter and the state, by ascending ID.
@@ -121,29 +119,11 @@ impl ParkedTable {
         (after, until): (i64, i64),
         count_max: i64,
     ) -> Result<Vec<Row>, StoreError> {
-        let (ages, state) = (filter.ages(), state.as_str());
-        let rows = self.client.within(async |client| {
-            let page = format!("select {columns} from parked where {}", matching_page());
-            let mut values = filter.values(&ages, &state);
-            values.extend([&after as &(dyn ToSql + Sync), &until, &count_max]);
-            client.query(&page, &values).await
-        });
-        Ok(rows.await?)
+        let page = format!("select {columns} from parked where {}", matching_page());
+        Ok(self
+            .client
+            .replanning()
+            .query(&page, &arguments(&filter.columns(state, &[after, until, count_max])))
+            .await?)
     }
-}
-
-fn entry(row: &Row) -> Result<ParkedEntry, StoreError> {
-    Ok(ParkedEntry {
-        id: row.try_get("id")?,
-        reason: row.try_get("reason")?,
-        detail: row.try_get("detail")?,
-        orders: row.try_get("orders")?,
-        times: row.try_get("times")?,
-        first_at: row.try_get("first_at")?,
-        last_at: row.try_get("last_at")?,
-        state: row.try_get("state")?,
-        note: row.try_get("note")?,
-        changed_at: row.try_get("changed_at")?,
-        changed_by: row.try_get("changed_by")?,
-    })
 }

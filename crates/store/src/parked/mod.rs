@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use database::Client;
 use order::ParkReason;
-use serde_json::{Map, Value};
+use serde_json::Map;
 use time::OffsetDateTime;
 use tokio_postgres::Row;
 
@@ -42,7 +42,7 @@ pub struct ParkedRow {
     pub last_at: OffsetDateTime,
     /// State: `held`, `requeued` or `dropped`.
     pub state: String,
-    /// Reason for the last change, if no person dropped the message.
+    /// Reason for the last change, if no operator dropped the message.
     pub note: Option<String>,
     /// Time at which the message was requeued or dropped.
     pub changed_at: Option<OffsetDateTime>,
@@ -87,9 +87,8 @@ impl ParkedTable {
             at: OffsetDateTime::UNIX_EPOCH,
         };
         let tried = self.client.within(async |client| {
-            let add = client.prepare_cached(include_str!("add_message.sql")).await?;
             let transaction = client.transaction().await?;
-            add_one(&transaction, &add, &empty).await?;
+            add_one(&transaction, &empty).await?;
             transaction.rollback().await
         });
         Ok(tried.await?)
@@ -100,14 +99,12 @@ impl ParkedTable {
     /// message that is being requeued is locked until that has ended. Since no lower ID can appear later, an action on
     /// all messages up to an ID handles only those that the operator has seen.
     pub async fn add(&self, records: &[ParkRecord]) -> Result<(), StoreError> {
-        let added = self.client.within(async |client| {
-            let add = client.prepare_cached(include_str!("add_message.sql")).await?;
-            let transaction = client.transaction().await?;
+        let added = self.client.transaction(async |transaction| {
             transaction.batch_execute(&format!("set local lock_timeout = '{LOCK_TIMEOUT}'; {WAIT_FOR_TURN}")).await?;
             for record in records {
-                add_one(&transaction, &add, record).await?;
+                add_one(transaction, record).await?;
             }
-            transaction.commit().await
+            Ok(())
         });
         Ok(added.await?)
     }
@@ -115,7 +112,7 @@ impl ParkedTable {
     /// Returns a message in any state.
     pub async fn get(&self, id: i64) -> Result<Option<ParkedRow>, StoreError> {
         let row = self.client.query(&format!("select {COLUMNS} from parked where id = $1"), &[&id]).await?.pop();
-        row.as_ref().map(parked_row).transpose()
+        Ok(row.as_ref().map(parked_row).transpose()?)
     }
 
     /// Moves messages from one state to another, and returns their number. `by` is the author of the change.
@@ -159,10 +156,8 @@ impl ParkedTable {
     }
 }
 
-pub(crate) fn parked_row(row: &Row) -> Result<ParkedRow, StoreError> {
-    let json = |name: &str| -> Result<Map<String, Value>, StoreError> {
-        Ok(serde_json::from_str(row.try_get(name)?).unwrap_or_default())
-    };
+pub(crate) fn parked_row(row: &Row) -> Result<ParkedRow, tokio_postgres::Error> {
+    let json = |name: &str| row.try_get(name).map(|text| serde_json::from_str(text).unwrap_or_default());
     Ok(ParkedRow {
         id: row.try_get("id")?,
         record: ParkRecord {

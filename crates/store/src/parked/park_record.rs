@@ -3,8 +3,8 @@ use order::ParkReason;
 use serde_json::{Map, Value};
 use sha2::{Digest, Sha256};
 use time::OffsetDateTime;
+use tokio_postgres::Error;
 use tokio_postgres::types::ToSql;
-use tokio_postgres::{Error, Statement};
 
 /// Message with the reason for which it is parked.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -42,7 +42,7 @@ const DELIVERY_HEADERS: [&str; 6] = [
 ];
 
 /// Adds a message. If the same message, or another one with its orders, is parked already, only its counter rises.
-pub(crate) async fn add_one(transaction: &Transaction<'_>, add: &Statement, record: &ParkRecord) -> Result<(), Error> {
+pub(crate) async fn add_one(transaction: &Transaction<'_>, record: &ParkRecord) -> Result<(), Error> {
     let json = |map: &Map<String, Value>| serde_json::to_string(map).unwrap_or_else(|_| "{}".to_owned());
     let (properties, headers) = (json(&record.properties), json(&record.headers));
     let attempts = i32::try_from(record.attempts).unwrap_or(i32::MAX);
@@ -63,13 +63,13 @@ pub(crate) async fn add_one(transaction: &Transaction<'_>, add: &Statement, reco
         &record.at,
         &reasons,
     ];
-    transaction.execute(add, &arguments).await.map(drop)
+    transaction.execute(&transaction.prepare_cached(include_str!("add_message.sql")).await?, &arguments).await.map(drop)
 }
 
 /// Returns a hash that deliveries of the same message with the same reason share.
 fn fingerprint(record: &ParkRecord) -> Vec<u8> {
-    let headers: Map<String, Value> =
-        record.headers.iter().filter(|(name, _)| !DELIVERY_HEADERS.contains(&name.as_str())).map(clone).collect();
+    let mut headers = record.headers.clone();
+    headers.retain(|name, _| !DELIVERY_HEADERS.contains(&name.as_str()));
     let mut hash = Sha256::new();
     for part in [
         record.reason.as_bytes(),
@@ -81,8 +81,4 @@ fn fingerprint(record: &ParkRecord) -> Vec<u8> {
         hash.update(part);
     }
     hash.finalize().to_vec()
-}
-
-fn clone((name, value): (&String, &Value)) -> (String, Value) {
-    (name.clone(), value.clone())
 }

@@ -3,11 +3,10 @@
 
 use std::time::Duration;
 
-use tokio_postgres::types::ToSql;
-
 use super::filter::{ParkedFilter, ParkedState, matching_page};
 use crate::StoreError;
 use crate::parked::{COLUMNS, ParkedRow, ParkedTable, parked_row};
+use crate::sql::arguments;
 
 /// Result of requeuing a batch of messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -36,10 +35,9 @@ impl ParkedTable {
         by: &str,
         publish: impl AsyncFnOnce(Vec<ParkedRow>) -> Vec<i64>,
     ) -> Result<Option<RequeuedBatch>, StoreError> {
-        let (ages, state) = (filter.ages(), ParkedState::Held.as_str());
+        let matching = filter.columns(ParkedState::Held, &[after, until, count_max]);
         let client = self.client.clone().answering_within(PUBLISH_MAX);
-        let requeued = client.within(async |client| {
-            let transaction = client.transaction().await?;
+        let requeued = client.transaction(async |transaction| {
             // The transaction is idle while the broker confirms.
             let idle = format!("set local idle_in_transaction_session_timeout = {}", PUBLISH_MAX.as_millis());
             transaction.batch_execute(&idle).await?;
@@ -47,11 +45,9 @@ impl ParkedTable {
                 "select id, octet_length(body)::bigint from parked where {} for update skip locked",
                 matching_page()
             );
-            let mut values = filter.values(&ages, &state);
-            values.extend([&after as &(dyn ToSql + Sync), &until, &count_max]);
             let mut batch = Vec::new();
             let mut bytes = 0;
-            for row in transaction.query(&lock, &values).await? {
+            for row in transaction.query(&lock, &arguments(&matching)).await? {
                 let (id, size): (i64, i64) = (row.try_get(0)?, row.try_get(1)?);
                 bytes += size;
                 if bytes > BYTES_MAX && !batch.is_empty() {
@@ -59,22 +55,18 @@ impl ParkedTable {
                 }
                 batch.push(id);
             }
-            let Some(last) = batch.last().copied() else { return Ok(Ok(None)) };
+            let Some(last) = batch.last().copied() else { return Ok(None) };
             let all = format!("select {COLUMNS} from parked where id = any($1) order by id");
             let rows = transaction.query(&all, &[&batch]).await?;
-            let rows = match rows.iter().map(parked_row).collect::<Result<Vec<_>, StoreError>>() {
-                Ok(rows) => rows,
-                Err(error) => return Ok(Err(error)),
-            };
+            let rows = rows.iter().map(parked_row).collect::<Result<Vec<_>, _>>()?;
             let seen = rows.len() as u64;
             let published = publish(rows).await;
             let mark =
                 "update parked set state = 'requeued', changed_at = clock_timestamp(), changed_by = $2, note = null
                         where id = any($1)";
             transaction.execute(mark, &[&published, &by]).await?;
-            transaction.commit().await?;
-            Ok(Ok(Some(RequeuedBatch { seen, last })))
+            Ok(Some(RequeuedBatch { seen, last }))
         });
-        requeued.await?
+        Ok(requeued.await?)
     }
 }

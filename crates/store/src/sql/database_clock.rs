@@ -11,7 +11,7 @@ use crate::StoreError;
 /// minutes, one of them is wrong, for example after a start without NTP, and nothing may fall due by it.
 ///
 /// Two things ensure that. This process judges only by times that have passed [`DatabaseClock::time_of_load`]. Statements
-/// that close, pay or fire begin with [`CLOCK`], because a clock may also be set between load and change. Clones share
+/// that close, pay or fire compare the clocks, too, because a clock may also be set between load and change. Clones share
 /// what they know.
 #[derive(Clone, Default)]
 pub(crate) struct DatabaseClock(Arc<Mutex<State>>);
@@ -23,9 +23,6 @@ struct State {
     /// each time.
     difference: Option<ClocksDiffer>,
 }
-
-/// Part of a statement that compares the clocks. Before it, the part `agreeing` has the times of [`agreeing_array`].
-pub(crate) const CLOCK: &str = include_str!("clock.sql");
 
 /// Returns the first and the last time of the database that agree with the clock of this process at this moment, as an
 /// array of PostgreSQL.
@@ -45,7 +42,7 @@ impl DatabaseClock {
     }
 
     /// Returns the time of a change, or the latest known one if nothing was changed. `rows` is the reply of a statement
-    /// with [`CLOCK`].
+    /// that compares the clocks.
     ///
     /// # Errors
     /// [`StoreError::Unavailable`] if the statement has changed nothing because the clocks differ.

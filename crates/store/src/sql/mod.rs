@@ -1,13 +1,11 @@
-//! Helpers for all statements: what an error of PostgreSQL means for the orders of a call, queries for a single value,
-//! the database's clock, and the part of a statement that announces events.
+//! Helpers for all statements: the meaning of PostgreSQL's errors for the orders of a call, the database's clock, and
+//! conversions of arguments and rows.
 
 mod database_clock;
 mod error;
+mod values;
 
-pub(crate) use self::database_clock::{CLOCK, DatabaseClock, agreeing_array};
+pub(crate) use self::database_clock::{DatabaseClock, agreeing_array};
 pub(crate) use self::error::Failure;
 pub use self::error::StoreError;
-
-/// Part of a statement that writes the rows of its part `events` into the outbox, so that an event exists if and only
-/// if its change does. Published by the worker after the commit, it would be lost in a crash.
-pub(crate) const ANNOUNCE_EVENTS: &str = include_str!("announce_events.sql");
+pub(crate) use self::values::{Columns, arguments, bigint, order_ids, seconds};

@@ -28,10 +28,9 @@ impl Timers {
         let (kinds, subjects) = names(commands.iter().map(|command| &command.id));
         let trace = trace.map(TraceParent::as_str);
         let mut held = HashSet::new();
-        let done = self.client.within(async |client| {
-            let lock = client.prepare_cached(include_str!("lock_timers.sql")).await?;
-            let command = client.prepare_cached(include_str!("command.sql")).await?;
-            let transaction = client.transaction().await?;
+        let done = self.client.transaction(async |transaction| {
+            let lock = transaction.prepare_cached(include_str!("lock_timers.sql")).await?;
+            let command = transaction.prepare_cached(include_str!("command.sql")).await?;
             for row in transaction.query(&lock, &[&kinds, &subjects]).await? {
                 held.extend(id(&row)?);
             }
@@ -40,8 +39,7 @@ impl Timers {
             let dues: Vec<Option<OffsetDateTime>> = free.iter().map(|it| it.due.map(Deadline::instant)).collect();
             let data: Vec<Option<&str>> = free.iter().map(|command| command.data.as_deref()).collect();
             let versions: Vec<Option<i64>> = free.iter().map(|command| command.version).collect();
-            transaction.query(&command, &[&kinds, &subjects, &dues, &data, &versions, &trace]).await?;
-            transaction.commit().await
+            transaction.query(&command, &[&kinds, &subjects, &dues, &data, &versions, &trace]).await
         });
         done.await?;
         let reply = |command: &TimerCommand| match held.contains(&command.id) {

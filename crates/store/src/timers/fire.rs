@@ -1,5 +1,4 @@
 use std::collections::HashMap;
-use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
 use order::{Deadline, TimerId};
@@ -7,7 +6,7 @@ use time::OffsetDateTime;
 use trace::TraceParent;
 
 use super::{TimerReply, Timers, id, names};
-use crate::sql::{ANNOUNCE_EVENTS, CLOCK, agreeing_array};
+use crate::sql::{agreeing_array, seconds};
 use crate::{ItemReply, Reply};
 
 /// Request to fire a timer.
@@ -28,19 +27,6 @@ pub struct FiredTimer {
     /// starts when the timer was armed.
     pub lateness: Duration,
 }
-
-/// Fires timers. The parts run as one statement, and each uses the results of those before it.
-/// $6: times at which the clocks agree.
-static FIRE: LazyLock<String> = LazyLock::new(|| {
-    [
-        "with agreeing as (select $6::text::timestamptz[] as times),\n",
-        CLOCK,
-        include_str!("fire.sql"),
-        ANNOUNCE_EVENTS,
-        include_str!("return_fired.sql"),
-    ]
-    .concat()
-});
 
 /// Time for which held timers are attempted again. A transaction that arms or cancels a timer holds it for some
 /// milliseconds.
@@ -79,23 +65,21 @@ impl Timers {
         let dues: Vec<OffsetDateTime> = requests.iter().map(|request| request.due.instant()).collect();
         let revisions: Vec<i64> = requests.iter().map(|request| request.revision).collect();
         let trace = trace.map(TraceParent::as_str);
-        let rows = self.client.query(&FIRE, &[&kinds, &subjects, &dues, &revisions, &trace, &agreeing_array()]).await?;
+        let rows = self
+            .client
+            .query(include_str!("fire.sql"), &[&kinds, &subjects, &dues, &revisions, &trace, &agreeing_array()])
+            .await?;
         let time = self.clock.time_of_change(&rows)?;
         let mut items = HashMap::with_capacity(rows.len());
         for row in &rows {
             let Some(id) = id(row)? else { continue };
-            let item = match row.try_get::<_, Option<f64>>("late_s")? {
-                Some(late_s) => {
-                    ItemReply::Done(FiredTimer { lateness: Duration::try_from_secs_f64(late_s).unwrap_or_default() })
-                }
-                None => ItemReply::Changed,
-            };
+            let lateness = row.try_get::<_, Option<f64>>("late_s")?.map(seconds);
+            let item = lateness.map_or(ItemReply::Changed, |lateness| ItemReply::Done(FiredTimer { lateness }));
             items.insert(id, item);
         }
-        for FireRequest { id, .. } in
-            requests.iter().filter(|request| !items.contains_key(&request.id)).collect::<Vec<_>>()
-        {
-            items.insert(id.clone(), ItemReply::Locked("another transaction holds the timer".to_owned()));
+        for FireRequest { id, .. } in requests {
+            let held = || ItemReply::Locked("another transaction holds the timer".to_owned());
+            items.entry(id.clone()).or_insert_with(held);
         }
         Ok(Reply { time, items })
     }

@@ -17,7 +17,7 @@ use tokio_postgres::Row;
 
 pub use self::command::TimerCommand;
 pub use self::fire::{FireRequest, FiredTimer};
-use crate::sql::DatabaseClock;
+use crate::sql::{DatabaseClock, bigint};
 use crate::{ItemReply, PageCursor, PageRequest, Reply, StoreError};
 
 /// Timers of a database.
@@ -65,32 +65,22 @@ impl Timers {
 
     /// Returns a page of armed timers whose due time and last change are both longer ago than the grace.
     pub async fn overdue(&self, page: &PageRequest) -> Result<TimerPage, StoreError> {
-        let (due, id_after) = match &page.after {
-            Some(after) => (after.deadline.as_str(), after.id.as_str()),
-            None => ("-infinity", ":"),
-        };
+        let (due, id_after) = PageCursor::start(page.after.as_ref());
         let (kind, subject) = id_after.split_once(':').unwrap_or_default();
-        let (grace, count_max) = (page.grace.as_secs_f64(), i64::try_from(page.orders_max).unwrap_or(i64::MAX));
-        let statement = "select due_at::text as due, kind, subject from timers
+        let (grace, count_max) = (page.grace.as_secs_f64(), bigint(page.orders_max));
+        let statement = "select due_at::text as exact_deadline, kind || ':' || subject as id, kind, subject from timers
                  where state = 'armed' and due_at < statement_timestamp() - $1 * interval '1 second'
                    and changed_at < statement_timestamp() - $1 * interval '1 second'
                    and (due_at, kind, subject) > ($2::text::timestamptz, $3, $4)
                  order by timers.due_at, kind, subject limit $5";
         let rows = self.client.query(statement, &[&grace, &due, &kind, &subject, &count_max]).await?;
-        let mut found = TimerPage { ids: Vec::with_capacity(rows.len()), next: None };
-        for row in &rows {
-            found.ids.extend(id(row)?);
-        }
-        if let Some(last) = rows.last().filter(|_| rows.len() == page.orders_max) {
-            let (kind, subject): (&str, &str) = (last.try_get("kind")?, last.try_get("subject")?);
-            found.next = Some(PageCursor { deadline: last.try_get("due")?, id: format!("{kind}:{subject}") });
-        }
-        Ok(found)
+        let ids = rows.iter().filter_map(|row| id(row).transpose()).collect::<Result<_, _>>()?;
+        Ok(TimerPage { ids, next: PageCursor::end(&rows, page.orders_max)? })
     }
 
     /// Deletes up to `count_max` timers that fired or were cancelled longer ago than this. Returns their number.
     pub async fn delete_ended(&self, kept_for: Duration, count_max: usize) -> Result<usize, StoreError> {
-        let (kept_s, count_max) = (kept_for.as_secs_f64(), i64::try_from(count_max).unwrap_or(i64::MAX));
+        let (kept_s, count_max) = (kept_for.as_secs_f64(), bigint(count_max));
         let statement = "delete from timers where ctid = any(array(
                      select ctid from timers
                      where state <> 'armed' and changed_at < statement_timestamp() - $1 * interval '1 second'

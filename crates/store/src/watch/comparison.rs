@@ -2,6 +2,7 @@ use std::time::Duration;
 
 use database::Client;
 use order::OrderId;
+use postgres_from_row::FromRow;
 use serde::Serialize;
 use time::OffsetDateTime;
 use tokio_postgres::{IsolationLevel, Row, Transaction};
@@ -46,7 +47,7 @@ pub struct Comparison {
 }
 
 /// Evidence that the trade numbers and the merchant account of a gateway are right.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, FromRow)]
 pub struct KnownTrades {
     /// Name of the gateway.
     pub gateway: String,
@@ -66,9 +67,10 @@ pub struct OrderGroup {
 }
 
 /// Order as the watch has recorded it.
-#[derive(Debug, Clone, Default, PartialEq, Serialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, FromRow)]
 pub struct WatchedOrder {
     /// ID of the order.
+    #[from_row(rename = "order_id")]
     pub id: String,
     /// Status in the shop, also `deleted` or `unknown`. `None` means that the order could not be read.
     pub status: Option<String>,
@@ -83,6 +85,7 @@ pub struct WatchedOrder {
     pub ended_at: Option<OffsetDateTime>,
     /// Time of the payment, according to the gateway or else to the shop.
     #[serde(with = "time::serde::rfc3339::option")]
+    #[from_row(rename = "paid")]
     pub paid_at: Option<OffsetDateTime>,
     /// Gateway that has the payment.
     pub gateway: Option<String>,
@@ -150,7 +153,7 @@ const FIGURES: &str = "count(*) as seen,
         filter (where also_closed and is_due_in_watch) as job_delays";
 
 /// Statement for [`KnownTrades`].
-const KNOWN_TRADES: &str = "select gateway, count(*), count(*) filter (where is_seen)
+const KNOWN_TRADES: &str = "select gateway, count(*) as paid_orders, count(*) filter (where is_seen) as known
     from (select gateway, true as is_seen from watched where status = 'paid' and transaction_id is not null
           union all
           select t.gateway, bool_or(t.is_seen) from watched w join watched_trades t using (order_id)
@@ -194,7 +197,7 @@ pub async fn compare(
         would_park: group("would_park").await?,
         unanswered: group("unanswered").await?,
         undecided: group("undecided").await?,
-        gateways: trades.iter().map(known_trades).collect::<Result<_, _>>()?,
+        gateways: trades.iter().map(KnownTrades::try_from_row).collect::<Result<_, _>>()?,
     })
 }
 
@@ -208,27 +211,12 @@ async fn orders_of(
         "{GROUPS} select *, coalesce(paid_at, case status when 'paid' then ended_at end) as paid from grouped
          where {group} order by payment_deadline desc nulls last, order_id limit $2"
     );
-    let order = |row: &Row| {
-        Ok(WatchedOrder {
-            id: row.try_get("order_id")?,
-            status: row.try_get("status")?,
-            payment_deadline: row.try_get("payment_deadline")?,
-            decided_at: row.try_get("decided_at")?,
-            ended_at: row.try_get("ended_at")?,
-            paid_at: row.try_get("paid")?,
-            gateway: row.try_get("gateway")?,
-            trade_no: row.try_get("trade_no")?,
-            transaction_id: row.try_get("transaction_id")?,
-            amount_minor: row.try_get("amount_minor")?,
-            currency: row.try_get("currency")?,
-            problem: row.try_get("problem")?,
-        })
-    };
-    snapshot.query(&list, &[&since, &i64::from(orders_max)]).await?.iter().map(order).collect()
-}
-
-fn known_trades(row: &Row) -> Result<KnownTrades, StoreError> {
-    Ok(KnownTrades { gateway: row.try_get(0)?, paid_orders: row.try_get(1)?, known: row.try_get(2)? })
+    snapshot
+        .query(&list, &[&since, &i64::from(orders_max)])
+        .await?
+        .iter()
+        .map(|row| Ok(WatchedOrder::try_from_row(row)?))
+        .collect()
 }
 
 fn delays(row: &Row, column: &str) -> Result<Option<Delays>, StoreError> {

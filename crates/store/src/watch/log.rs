@@ -1,10 +1,10 @@
 use std::collections::HashMap;
 
-use database::Client;
+use database::{Arguments, Client};
 use order::{Deadline, OrderId, OrderStatus};
 use time::OffsetDateTime;
-use tokio_postgres::Row;
 
+use crate::sql::order_ids;
 use crate::{Obstacle, ObstacleKind, Payment, StoreError, TradeNote};
 
 /// Record of the watch. Times are those of the place of the orders, whose clock decides about deadlines.
@@ -103,7 +103,7 @@ impl WatchLog {
              returning w.order_id"
         );
         let ids: Vec<&str> = ids.iter().map(OrderId::as_str).collect();
-        order_ids(&self.client.query(&record, &[&ids, &now]).await?)
+        order_ids(&self.client.query(&record, &[&ids, &now]).await?, "order_id")
     }
 
     /// Records a payment that a gateway has reported. Returns true if it would pay its order. `is_recordable` is true
@@ -118,9 +118,9 @@ impl WatchLog {
         let Payment { id, gateway, trade_no, receipt, .. } = payment;
         let (id, amount) = (id.as_str(), &receipt.amount);
         let (transaction, paid_at) = (&receipt.transaction_id, &receipt.paid_at);
-        let arguments: [&(dyn tokio_postgres::types::ToSql + Sync); 9] =
-            [&id, gateway, trade_no, transaction, paid_at, &amount.minor, &amount.currency, &now, &is_recordable];
-        let rows = self.client.query(record, &arguments).await?;
+        let arguments: Arguments<'_> =
+            &[&id, gateway, trade_no, transaction, paid_at, &amount.minor, &amount.currency, &now, &is_recordable];
+        let rows = self.client.query(record, arguments).await?;
         Ok(rows.first().map(|row| row.try_get(0)).transpose()?.unwrap_or(false))
     }
 
@@ -172,13 +172,4 @@ impl WatchLog {
         let rows = self.client.query(find, &[&ids]).await?;
         rows.iter().map(|row| Ok((row.try_get(0)?, row.try_get(1)?))).collect()
     }
-}
-
-/// Returns the valid IDs in the column `order_id`.
-pub(super) fn order_ids(rows: &[Row]) -> Result<Vec<OrderId>, StoreError> {
-    let mut ids = Vec::with_capacity(rows.len());
-    for row in rows {
-        ids.extend(OrderId::new(row.try_get("order_id")?).ok());
-    }
-    Ok(ids)
 }

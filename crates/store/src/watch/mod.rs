@@ -1,10 +1,10 @@
 //! Records of the watch, during which Overdue notes what it would do with orders and changes none. The crate `watch`
-//! writes them. Triggers in `migrations/0029_watch.sql` refuse all other changes.
+//! writes them. Triggers in `migrations/functions/watch.sql` refuse all other changes.
 //!
 //! | file | topic |
 //! | --- | --- |
 //! | `log` | orders as they were read, decisions, and answers of gateways |
-//! | `schedule` | orders that need the next look |
+//! | `schedule` | orders that are read or queried next |
 //! | `comparison`, `stock_sample` | figures for the report |
 
 mod comparison;

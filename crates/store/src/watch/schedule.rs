@@ -1,10 +1,11 @@
-//! Orders that need the next look of the watch, and the timeouts after a switch.
+//! Orders that the watch reads or queries next, and the timeouts after a switch.
 
 use order::OrderId;
 use time::OffsetDateTime;
 
-use super::log::{WatchLog, order_ids};
+use super::log::WatchLog;
 use crate::orders::pending_orders;
+use crate::sql::{bigint, order_ids};
 use crate::{CATCH_UP, OverduePage, PageCursor, PageRequest, PendingOrder, StoreError};
 
 /// Maximum number of orders that one statement writes.
@@ -94,27 +95,23 @@ impl WatchLog {
              from due where w.order_id = due.order_id
              returning w.order_id"
         );
-        order_ids(&self.client.query(&claim, &[&i64::try_from(orders_max).unwrap_or(i64::MAX)]).await?)
+        order_ids(&self.client.query(&claim, &[&bigint(orders_max)]).await?, "order_id")
     }
 
     /// Returns a page of overdue orders without a decision. Orders that a switch at the start of the watch would have
     /// held are left out.
     pub async fn undecided(&self, page: &PageRequest) -> Result<OverduePage, StoreError> {
-        let (deadline, id) = page.after.as_ref().map_or(("-infinity", ""), |after| (&after.deadline, &after.id));
-        let find = "select order_id, payment_deadline::text as exact from watched_orders
+        let (deadline, id) = PageCursor::start(page.after.as_ref());
+        let find = "select order_id as id, payment_deadline::text as exact_deadline from watched_orders
                     where status = 'pending' and decision is null
                       and payment_deadline < statement_timestamp() - $1 * interval '1 second'
                       and payment_deadline >= (select begun_at from watch_mode where is_only) - $2 * interval '1 second'
                       and (payment_deadline, order_id) > ($3::text::timestamptz, $4)
                     order by payment_deadline, order_id limit $5";
         let (grace, catch_up) = (page.grace.as_secs_f64(), CATCH_UP.as_secs_f64());
-        let count_max = i64::try_from(page.orders_max).unwrap_or(i64::MAX);
+        let count_max = bigint(page.orders_max);
         let rows = self.client.query(find, &[&grace, &catch_up, &deadline, &id, &count_max]).await?;
-        let next = match rows.last().filter(|_| rows.len() == page.orders_max) {
-            Some(last) => Some(PageCursor { deadline: last.try_get("exact")?, id: last.try_get("order_id")? }),
-            None => None,
-        };
-        Ok(OverduePage { ids: order_ids(&rows)?, next })
+        Ok(OverduePage { ids: order_ids(&rows, "id")?, next: PageCursor::end(&rows, page.orders_max)? })
     }
 
     /// Returns those of these orders that were overdue when the watch began.
@@ -122,6 +119,6 @@ impl WatchLog {
         let ids: Vec<&str> = ids.iter().map(OrderId::as_str).collect();
         let find = "select order_id from watched_orders
                     where order_id = any($1) and payment_deadline < (select begun_at from watch_mode where is_only)";
-        order_ids(&self.client.query(find, &[&ids]).await?)
+        order_ids(&self.client.query(find, &[&ids]).await?, "order_id")
     }
 }

@@ -1,11 +1,11 @@
 use std::fmt;
 
-use database::Client;
-use tokio_postgres::types::ToSql;
+use database::{Arguments, Client};
 
 use super::NONE;
 use crate::StoreError;
 use crate::mode::UNGUARDED;
+use crate::sql::bigint;
 
 /// Trades at a gateway that customers may still pay, or whose refund is under way.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -19,7 +19,7 @@ pub struct OpenTrades {
 impl fmt::Display for OpenTrades {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.orders.join(", "))?;
-        match self.count - i64::try_from(self.orders.len()).unwrap_or(i64::MAX) {
+        match self.count - bigint(self.orders.len()) {
             more @ 1.. => write!(f, " and {more} more"),
             _ => Ok(()),
         }
@@ -37,17 +37,11 @@ pub async fn unrecorded_trades(client: &Client) -> Result<OpenTrades, StoreError
     find_trades(client, "(select id as order_id from overdue_unrecorded_trades())", &[]).await
 }
 
-async fn find_trades(
-    client: &Client,
-    trades: &str,
-    arguments: &[&(dyn ToSql + Sync)],
-) -> Result<OpenTrades, StoreError> {
-    let found = client.within(async |client| {
-        let first = "coalesce((array_agg(order_id order by order_id))[:5], '{}')";
-        let row = client.query_one(&format!("select count(*), {first} from {trades} t"), arguments).await?;
-        Ok(OpenTrades { count: row.try_get(0)?, orders: row.try_get(1)? })
-    });
-    Ok(found.await?)
+async fn find_trades(client: &Client, trades: &str, arguments: Arguments<'_>) -> Result<OpenTrades, StoreError> {
+    let find =
+        format!("select count(*), coalesce((array_agg(order_id order by order_id))[:5], '{{}}') from {trades} t");
+    let row = client.query_one(&find, arguments).await?;
+    Ok(OpenTrades { count: row.try_get(0)?, orders: row.try_get(1)? })
 }
 
 /// Sets the default gateway for orders without a recorded payment. With `none`, they are paid at no gateway, and their
@@ -101,12 +95,10 @@ pub async fn give_up_gateway(client: &Client, name: &str) -> Result<String, Stor
 /// Marks the open trades of a gateway as closed, because this database is a copy, and another one settles them. The
 /// next process that starts registers its own account.
 pub async fn disown_gateway(client: &Client, name: &str) -> Result<(), StoreError> {
-    let disown = client.within(async |client| {
-        let transaction = client.transaction().await?;
+    let disown = client.transaction(async |transaction| {
         // The copy of a database that watches may begin to close at any time.
         transaction.batch_execute(UNGUARDED).await?;
-        transaction.execute("select overdue_disown_trades($1)", &[&name]).await?;
-        transaction.commit().await
+        transaction.execute("select overdue_disown_trades($1)", &[&name]).await.map(drop)
     });
     Ok(disown.await?)
 }

@@ -9,6 +9,7 @@ mod change;
 mod register;
 
 use database::Client;
+use postgres_from_row::FromRow;
 use serde::Serialize;
 use time::OffsetDateTime;
 
@@ -26,7 +27,7 @@ const NONE: &str = "none";
 const ACCOUNT_SEPARATOR: char = '@';
 
 /// Registered gateway.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, FromRow)]
 pub struct RegisteredGateway {
     /// Name of the gateway in the table `payments`.
     pub name: String,
@@ -72,19 +73,7 @@ pub fn replaced_gateway(gateway: &str, account: &str) -> String {
 pub async fn registered_gateways(client: &Client) -> Result<Vec<RegisteredGateway>, StoreError> {
     let all =
         "select name, account, is_default, registered_at, replaced_at, is_gone, owner from gateways order by name";
-    let rows = client.query(all, &[]).await?;
-    let gateway = |row: &tokio_postgres::Row| {
-        Ok(RegisteredGateway {
-            name: row.try_get("name")?,
-            account: row.try_get("account")?,
-            is_default: row.try_get("is_default")?,
-            registered_at: row.try_get("registered_at")?,
-            replaced_at: row.try_get("replaced_at")?,
-            is_gone: row.try_get("is_gone")?,
-            owner: row.try_get("owner")?,
-        })
-    };
-    Ok(rows.iter().map(gateway).collect::<Result<_, tokio_postgres::Error>>()?)
+    Ok(client.query_as(all, &[]).await?)
 }
 
 /// Returns gateways that orders name but that are not registered, with the number of overdue orders that wait for each.
@@ -119,6 +108,5 @@ async fn orders_at_gateways(client: &Client) -> Result<Vec<(String, i64, bool)>,
                      and g.is_gone is not true
                    group by 1, 3 order by 2 desc, 1 limit 10";
     let rows = client.query(waiting, &[]).await?;
-    let gateway = |row: &tokio_postgres::Row| Ok((row.try_get(0)?, row.try_get(1)?, row.try_get(2)?));
-    Ok(rows.iter().map(gateway).collect::<Result<_, tokio_postgres::Error>>()?)
+    rows.iter().map(|row| Ok((row.try_get(0)?, row.try_get(1)?, row.try_get(2)?))).collect()
 }

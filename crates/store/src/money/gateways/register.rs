@@ -1,6 +1,4 @@
-use std::time::Duration;
-
-use database::Client;
+use database::{Arguments, Client};
 
 use super::{NONE, RegisteredGateway, gateway_of, registered_gateways};
 use crate::{StoreError, TablePlace, table_places};
@@ -63,9 +61,6 @@ pub enum GatewayConflict {
     },
 }
 
-/// Time limit for a change of account, which moves all open trades.
-const CHANGE_MAX: Duration = Duration::from_mins(10);
-
 /// Registers the gateways of a process's settings, and the default gateway for orders without a recorded payment,
 /// unless others are registered. `None` means that the process has no default. Returns the conflicts, about which
 /// nothing was changed.
@@ -103,15 +98,10 @@ async fn register(
     let GatewayEntry { name, accounts, trade_numbers, currencies } = entry;
     let (pattern, rule) = trade_numbers.clone().unzip();
     let owner = place.map(TablePlace::mark);
-    let patient = client.clone().answering_within(CHANGE_MAX);
-    let registered = patient.within(async |client| {
-        let transaction = client.transaction().await?;
-        transaction.batch_execute("set local statement_timeout = 0").await?;
-        let register = "select overdue_register_account($1, $2, $3, $4, $5, $6, $7)";
-        transaction.execute(register, &[name, accounts, &previous, &owner, &pattern, &rule, currencies]).await?;
-        transaction.commit().await
-    });
-    Ok(registered.await?)
+    let register = "select overdue_register_account($1, $2, $3, $4, $5, $6, $7)";
+    let arguments: Arguments<'_> = &[name, accounts, &previous, &owner, &pattern, &rule, currencies];
+    client.long_transaction(async |transaction| transaction.execute(register, arguments).await).await?;
+    Ok(())
 }
 
 /// Returns the conflicts between a process's settings and the registered gateways. Changes nothing.

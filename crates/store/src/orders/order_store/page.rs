@@ -3,6 +3,9 @@
 use std::time::Duration;
 
 use order::OrderId;
+use tokio_postgres::Row;
+
+use crate::StoreError;
 
 /// Request for a page of overdue orders or timers.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -31,4 +34,17 @@ pub struct PageCursor {
     pub deadline: String,
     /// ID of the row, which need not be a valid order ID.
     pub id: String,
+}
+
+impl PageCursor {
+    /// Returns deadline and ID after which a page starts. The first page starts before every possible row.
+    pub(crate) fn start(after: Option<&Self>) -> (&str, &str) {
+        after.map_or(("-infinity", ""), |after| (&after.deadline, &after.id))
+    }
+
+    /// Returns the end of a page from the columns `exact_deadline` and `id`, or `None` unless the page is full.
+    pub(crate) fn end(rows: &[Row], rows_max: usize) -> Result<Option<Self>, StoreError> {
+        let Some(last) = rows.last().filter(|_| rows.len() == rows_max) else { return Ok(None) };
+        Ok(Some(Self { deadline: last.try_get("exact_deadline")?, id: last.try_get("id")? }))
+    }
 }

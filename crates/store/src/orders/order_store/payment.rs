@@ -40,13 +40,13 @@ pub enum PaymentOutcome {
     AlreadyRecorded,
     /// Another payment at a gateway paid the order before, so this one is refunded.
     Duplicate,
-    /// The order was paid before, but no gateway has confirmed that payment. A person decides which of the two is
+    /// The order was paid before, but no gateway has confirmed that payment. An operator decides which of the two is
     /// refunded, and finds this one among the refunds.
     Disputed,
-    /// The transaction is recorded for another trade, and the gateway does not report that it pays both. A person finds
+    /// The transaction is recorded for another trade, and the gateway does not report that it pays both. An operator finds
     /// it among the refunds.
     Shared,
-    /// A part of the payment was refunded at the gateway by hand. A person finds it among the refunds.
+    /// A part of the payment was refunded at the gateway by hand. An operator finds it among the refunds.
     PartlyReturned,
     /// The order stayed pending although the store accepted the payment.
     Unchanged,
@@ -109,7 +109,7 @@ pub struct TradeNote {
 pub enum TradeFinding {
     /// The trade can no longer be paid.
     Gone,
-    /// The trade was paid, and its money is on record for a person.
+    /// The trade was paid, and its money is on record for an operator.
     Misplaced,
     /// The gateway has no such trade, and that is final unless the trade was seen meanwhile.
     Absent,
@@ -117,7 +117,7 @@ pub enum TradeFinding {
     NotFound,
     /// The gateway has no such trade, and the order has just been closed on this report.
     Missed,
-    /// The trade exists. If the gateway denies that later, a person must decide.
+    /// The trade exists. If the gateway denies that later, an operator must decide.
     Exists,
 }
 

@@ -1,17 +1,9 @@
-use std::sync::LazyLock;
-
 use database::{Client, ServerTime};
 use time::OffsetDateTime;
 use trace::TraceParent;
 
-use crate::sql::{CLOCK, DatabaseClock, agreeing_array};
+use crate::sql::{DatabaseClock, agreeing_array};
 use crate::{EarlyTimeout, StoreError};
-
-/// Returns timeouts to the outbox. $6: times at which the clocks agree.
-static RETURN: LazyLock<String> = LazyLock::new(|| {
-    ["with agreeing as (select $6::text::timestamptz[] as times),\n", CLOCK, include_str!("early_timeouts.sql")]
-        .concat()
-});
 
 /// Writes rows into the outbox that count as claimed until their wait is over, so that no relay sends them before.
 pub(super) async fn return_to_outbox(
@@ -25,6 +17,8 @@ pub(super) async fn return_to_outbox(
     let waits: Vec<f64> = timeouts.iter().map(|timeout| timeout.wait.as_secs_f64()).collect();
     let traces: Vec<Option<&str>> =
         timeouts.iter().map(|timeout| timeout.trace.as_ref().map(TraceParent::as_str)).collect();
-    let returned = client.query(&RETURN, &[&ids, &kinds, &dues, &waits, &traces, &agreeing_array()]).await?;
+    let returned = client
+        .query(include_str!("early_timeouts.sql"), &[&ids, &kinds, &dues, &waits, &traces, &agreeing_array()])
+        .await?;
     clock.time_of_change(&returned)
 }

@@ -85,9 +85,9 @@ pub fn order_statements() -> [(&'static str, &'static str); 6] {
     [
         ("load", load::LOAD),
         ("lock", LOCK_ORDERS),
-        ("close", &close::CLOSE),
-        ("pay", &pay::PAY),
-        ("refunded_or_shared", &REFUNDED_OR_SHARED),
+        ("close", close::CLOSE),
+        ("pay", pay::PAY),
+        ("refunded_or_shared", REFUNDED_OR_SHARED),
         ("open_payments", open_payments::OPEN_PAYMENTS),
     ]
 }
@@ -124,7 +124,7 @@ impl OrderStore for PostgresStore {
     ) -> StoreResult<ClosedOrder> {
         let close = async |requests: &[CloseRequest]| {
             let columns = close::columns(by, trace, false);
-            close::reply(self.locks.run(requests, |request| &request.id, &close::CLOSE, columns).await?)
+            close::reply(self.locks.run(requests, |request| &request.id, close::CLOSE, columns).await?)
         };
         match self.spellings.translate(requests, |request| &mut request.id) {
             Some(translation) => Ok(translation.reply(close(&translation.items).await?)),
@@ -138,7 +138,8 @@ impl OrderStore for PostgresStore {
 
     async fn close_due(&self, ids: &[OrderId], by: &Actor, trace: Option<&TraceParent>) -> StoreResult<ClosedOrder> {
         let close = async |ids: &[OrderId]| {
-            close::reply(self.locks.run(ids, |id| id, &close::CLOSE, close::columns_of_due(by, trace)).await?)
+            let columns = close::columns_of(by, trace, false, |id| (id, None));
+            close::reply(self.locks.run(ids, |id| id, close::CLOSE, columns).await?)
         };
         match self.spellings.translate(ids, |id| id) {
             Some(translation) => Ok(translation.reply(close(&translation.items).await?)),
@@ -149,7 +150,7 @@ impl OrderStore for PostgresStore {
     async fn pay(&self, payments: &[Payment], by: &Actor, trace: Option<&TraceParent>) -> StoreResult<PaymentOutcome> {
         let pay = async |payments: &[Payment]| {
             let columns = pay::columns(by, trace);
-            pay::reply(self.locks.run(payments, |payment| &payment.id, &pay::PAY, columns).await?)
+            pay::reply(self.locks.run(payments, |payment| &payment.id, pay::PAY, columns).await?)
         };
         match self.spellings.translate(payments, |payment| &mut payment.id) {
             Some(translation) => Ok(translation.reply(pay(&translation.items).await?)),
@@ -158,6 +159,9 @@ impl OrderStore for PostgresStore {
     }
 
     async fn record_trade_notes(&self, notes: &[TradeNote]) -> Result<(), StoreError> {
+        if notes.is_empty() {
+            return Ok(());
+        }
         let notes = notes.iter().cloned().map(|note| TradeNote { id: self.spellings.stored_id(&note.id), ..note });
         trade_notes::record(&self.client, &notes.collect::<Vec<_>>()).await
     }

@@ -1,12 +1,11 @@
 use database::{Client, ServerTime};
-use trace::TraceParent;
 
 use super::load;
-use super::locks::{OrderLocks, arguments};
+use super::locks::OrderLocks;
 use super::payments::{trade_notes, unmatched_payments};
 use super::settle::{close, pay};
 use crate::orders::unfit_columns;
-use crate::sql::DatabaseClock;
+use crate::sql::{DatabaseClock, arguments};
 use crate::{Actor, StoreError};
 
 /// Runs each statement without orders. This finds faults that concern every order, such as a missing right, table or
@@ -17,12 +16,12 @@ pub(super) async fn ready(
     clock: &DatabaseClock,
     locks: &OrderLocks,
 ) -> Result<ServerTime, StoreError> {
-    let (by, trace) = (Actor::on_timeout("worker"), None::<&TraceParent>);
+    let by = Actor::on_timeout("worker");
     let tried = async {
         load::load(client, clock, &[], None).await?;
-        locks.dry_run(&close::CLOSE, &close::columns(&by, trace, false)(&[])).await.map_err(StoreError::from)?;
-        locks.dry_run(&pay::PAY, &pay::columns(&by, trace)(&[])).await.map_err(StoreError::from)?;
-        trade_notes::dry_run(client).await?;
+        locks.dry_run(close::CLOSE, &close::columns(&by, None, false)(&[])).await.map_err(StoreError::from)?;
+        locks.dry_run(pay::PAY, &pay::columns(&by, None)(&[])).await.map_err(StoreError::from)?;
+        trade_notes::record(client, &[]).await?;
         unmatched_payments::record(client, &[]).await?;
         clock.query(client).await
     };
@@ -41,10 +40,9 @@ pub(super) async fn ready_to_load(client: &Client, clock: &DatabaseClock) -> Res
 /// Has the statements that settle orders planned, for which PostgreSQL checks rights and views. Returns its refusal.
 pub(super) async fn closing_problem(client: &Client) -> Result<Option<String>, StoreError> {
     let by = Actor::on_timeout("worker");
-    let statements =
-        [(&close::CLOSE, close::columns(&by, None, false)(&[])), (&pay::PAY, pay::columns(&by, None)(&[]))];
+    let statements = [(close::CLOSE, close::columns(&by, None, false)(&[])), (pay::PAY, pay::columns(&by, None)(&[]))];
     for (statement, columns) in statements {
-        match client.query(&format!("explain {}", **statement), &arguments(&columns)).await.map_err(StoreError::from) {
+        match client.query(&format!("explain {statement}"), &arguments(&columns)).await.map_err(StoreError::from) {
             Err(StoreError::Refused(problem)) => return Ok(Some(problem)),
             planned => drop(planned?),
         }

@@ -10,16 +10,12 @@ use std::time::{Duration, Instant};
 use database::{Client, ClientWrapper, ServerTime};
 use futures_util::future::{join, join5};
 use order::OrderId;
-use tokio_postgres::types::ToSql;
 use tokio_postgres::{Error, Row, Statement};
 
 use self::held_rows::{HeldRow, HeldRows};
 use self::pipelined_transaction::{COMMIT, PipelinedTransaction, begin};
-use crate::sql::{DatabaseClock, Failure};
+use crate::sql::{Columns, DatabaseClock, Failure, arguments};
 use crate::{ItemReply, StoreError};
-
-/// Arguments of a statement: each is an array with a value per order, or a single value.
-pub(crate) type Columns<'a> = Vec<Box<dyn ToSql + Sync + Send + 'a>>;
 
 /// Result of a statement for the orders that it could lock.
 pub(crate) struct Locked {
@@ -84,7 +80,7 @@ impl OrderLocks {
         Self { client, clock, held_rows: HeldRows::default(), doublings: AtomicU32::new(0) }
     }
 
-    /// Locks the orders of these items and runs the statement for them, which begins with [`CLOCK`](crate::sql::CLOCK).
+    /// Locks the orders of these items and runs the statement for them, which compares the clocks itself.
     pub(super) async fn run<T: Clone>(
         &self,
         items: &[T],
@@ -280,10 +276,6 @@ impl<T, C> Call<'_, T, C> {
 async fn execute(client: &ClientWrapper, statement: Option<(Statement, Columns<'_>)>) -> Result<(), Error> {
     let Some((statement, columns)) = statement else { return Ok(()) };
     client.execute(&statement, &arguments(&columns)).await.map(drop)
-}
-
-pub(super) fn arguments<'a>(columns: &'a Columns<'_>) -> Vec<&'a (dyn ToSql + Sync)> {
-    columns.iter().map(|column| &**column as &(dyn ToSql + Sync)).collect()
 }
 
 /// Returns the reply for an order that another transaction holds, or whose stock it holds.

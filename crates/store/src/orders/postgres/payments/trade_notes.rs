@@ -1,5 +1,3 @@
-use std::time::Duration;
-
 use database::Client;
 
 use crate::sql::agreeing_array;
@@ -10,9 +8,6 @@ const COMBINED: &str = "combined:";
 
 /// Records what gateways have reported about trades that are not paid.
 pub(crate) async fn record(client: &Client, notes: &[TradeNote]) -> Result<(), StoreError> {
-    if notes.is_empty() {
-        return Ok(());
-    }
     // All transactions lock rows by ascending ID, which prevents deadlocks.
     let mut notes = notes.to_vec();
     notes.sort_unstable_by(|a, b| (&a.id, &a.gateway, &a.trade_no).cmp(&(&b.id, &b.gateway, &b.trade_no)));
@@ -20,9 +15,10 @@ pub(crate) async fn record(client: &Client, notes: &[TradeNote]) -> Result<(), S
     let ids = texts(|note| note.id.as_str());
     let (gateways, trade_nos) = (texts(|note| &note.gateway), texts(|note| &note.trade_no));
     let findings = texts(|note| note.finding.as_str());
-    let next_query = notes.iter().find_map(|note| note.next_query);
+    let next_query_s = notes.iter().find_map(|note| note.next_query).unwrap_or_default().as_secs_f64();
     let exist: Vec<bool> = notes.iter().map(|note| note.exists).collect();
-    insert(client, [&ids, &gateways, &trade_nos, &findings], &exist, next_query).await?;
+    let record = include_str!("trade_notes.sql");
+    client.execute(record, &[&ids, &gateways, &trade_nos, &findings, &agreeing_array(), &next_query_s, &exist]).await?;
     let is_closed_part = |note: &&TradeNote| note.finding == TradeFinding::Gone && combined_payment(note).is_some();
     for note in notes.iter().filter(is_closed_part) {
         close_combined(client, note).await?;
@@ -48,27 +44,5 @@ async fn close_combined(client: &Client, note: &TradeNote) -> Result<(), StoreEr
                  where state = 'open' and trade_no like 'combined:%' and gateway = $1
                    and trade_no >= $2 and trade_no < rtrim($2, ':') || ';'";
     client.execute(close, &[&note.gateway, &combined_payment(note)]).await?;
-    Ok(())
-}
-
-/// Runs the statement without notes, which shows whether notes can be recorded.
-pub(crate) async fn dry_run(client: &Client) -> Result<(), StoreError> {
-    insert(client, [&Vec::new(), &Vec::new(), &Vec::new(), &Vec::new()], &[], None).await
-}
-
-async fn insert(
-    client: &Client,
-    columns: [&Vec<&str>; 4],
-    exist: &[bool],
-    next_query: Option<Duration>,
-) -> Result<(), StoreError> {
-    let [ids, gateways, trade_nos, findings] = columns;
-    let next_query_s = next_query.unwrap_or_default().as_secs_f64();
-    client
-        .execute(
-            include_str!("trade_notes.sql"),
-            &[ids, gateways, trade_nos, findings, &agreeing_array(), &next_query_s, &exist],
-        )
-        .await?;
     Ok(())
 }

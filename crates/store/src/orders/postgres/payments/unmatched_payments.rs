@@ -1,6 +1,5 @@
-use database::Client;
+use database::{Arguments, Client};
 use order::is_currency;
-use tokio_postgres::types::ToSql;
 
 use crate::{StoreError, UnmatchedPayment};
 
@@ -22,11 +21,8 @@ pub(crate) async fn record(client: &Client, payments: &[UnmatchedPayment]) -> Re
     let problems: Vec<String> = payments.iter().map(|payment| clean(&payment.problem)).collect();
     let went_back: Vec<bool> = payments.iter().map(|payment| payment.went_back).collect();
     let reports: Vec<&[u8]> = payments.iter().map(|payment| payment.money.said.as_slice()).collect();
-    let recorded = client.within(async |client| {
-        let record = client.prepare_cached(include_str!("unmatched_payments.sql")).await?;
-        let columns: [&(dyn ToSql + Sync); 9] =
-            [&ids, &gateways, &trade_nos, &transactions, &minors, &currencies, &problems, &reports, &went_back];
-        client.execute(&record, &columns).await
-    });
-    Ok(recorded.await.map(drop)?)
+    let columns: Arguments<'_> =
+        &[&ids, &gateways, &trade_nos, &transactions, &minors, &currencies, &problems, &reports, &went_back];
+    client.execute(include_str!("unmatched_payments.sql"), columns).await?;
+    Ok(())
 }

@@ -1,9 +1,10 @@
 use std::collections::HashMap;
 
-use database::Client;
+use database::{Arguments, Client};
 use order::{Deadline, OrderId};
 use time::OffsetDateTime;
 
+use crate::sql::{bigint, order_ids};
 use crate::{CloseRequest, StoreError};
 
 /// Record of the closes that Overdue has begun in a shop that does not remember them itself.
@@ -52,41 +53,34 @@ impl BegunCloses {
 
     /// Records that an attempt has not closed these orders.
     pub async fn abandon(&self, attempt: &Attempt, ids: &[&OrderId]) -> Result<(), StoreError> {
-        self.change("delete from shop_closes where order_id = any($1) and attempt::text = $2", ids, Some(attempt)).await
+        self.change("delete from shop_closes where order_id = any($1) and attempt::text = $2", ids, &[&attempt.0]).await
     }
 
     /// Notes that the closes of these orders are recorded. [`BegunCloses::recorded`] returns them later.
     pub async fn finish(&self, ids: &[&OrderId]) -> Result<(), StoreError> {
-        let finish =
-            "update shop_closes set recorded_at = clock_timestamp() where order_id = any($1) and $2::text is null";
-        self.change(finish, ids, None).await
+        let finish = "update shop_closes set recorded_at = clock_timestamp() where order_id = any($1)";
+        self.change(finish, ids, &[]).await
     }
 
     /// Returns orders whose close was recorded a minute ago or earlier.
     pub async fn recorded(&self, orders_max: usize) -> Result<Vec<OrderId>, StoreError> {
-        let count_max = i64::try_from(orders_max).unwrap_or(i64::MAX);
         let find = "select distinct order_id from shop_closes
                     where recorded_at < clock_timestamp() - interval '1 minute' limit $1";
-        let rows = self.client.query(find, &[&count_max]).await?;
-        let mut recorded = Vec::new();
-        for row in rows {
-            recorded.extend(OrderId::new(row.try_get(0)?).ok());
-        }
-        Ok(recorded)
+        let rows = self.client.query(find, &[&bigint(orders_max)]).await?;
+        order_ids(&rows, "order_id")
     }
 
     /// Deletes all attempts to close these orders, because their closes are recorded.
     pub async fn forget(&self, ids: &[&OrderId]) -> Result<(), StoreError> {
-        self.change("delete from shop_closes where order_id = any($1) and $2::text is null", ids, None).await
+        self.change("delete from shop_closes where order_id = any($1)", ids, &[]).await
     }
 
-    async fn change(&self, statement: &str, ids: &[&OrderId], attempt: Option<&Attempt>) -> Result<(), StoreError> {
-        if ids.is_empty() {
-            return Ok(());
+    /// Runs a statement whose first argument is these IDs, unless there are none.
+    async fn change(&self, statement: &str, ids: &[&OrderId], more: Arguments<'_>) -> Result<(), StoreError> {
+        if !ids.is_empty() {
+            let ids: Vec<&str> = ids.iter().map(|id| id.as_str()).collect();
+            self.client.execute(statement, &[&[&ids as _], more].concat()).await?;
         }
-        let ids: Vec<&str> = ids.iter().map(|id| id.as_str()).collect();
-        let attempt = attempt.map(|attempt| &attempt.0);
-        self.client.execute(statement, &[&ids, &attempt]).await?;
         Ok(())
     }
 
@@ -107,14 +101,9 @@ impl BegunCloses {
 
     /// Deletes old attempts to close these orders, which are open or paid: none has succeeded.
     pub async fn forget_failed(&self, ids: &[&OrderId]) -> Result<(), StoreError> {
-        if ids.is_empty() {
-            return Ok(());
-        }
-        let ids: Vec<&str> = ids.iter().map(|id| id.as_str()).collect();
         let delete = "delete from shop_closes
                       where order_id = any($1) and begun_at < clock_timestamp() - $2 * interval '1 second'";
-        self.client.execute(delete, &[&ids, &ATTEMPT_S]).await?;
-        Ok(())
+        self.change(delete, ids, &[&ATTEMPT_S]).await
     }
 
     /// Deletes old attempts to close orders whose end is recorded.

@@ -9,10 +9,9 @@ mod upsert_columns;
 
 use std::collections::{HashMap, HashSet};
 
-use database::{Client, ServerTime};
+use database::{Arguments, Client, ServerTime};
 use order::{OrderId, OrderStatus};
 use time::OffsetDateTime;
-use tokio_postgres::types::ToSql;
 use trace::TraceParent;
 
 pub use self::begun_closes::{Attempt, BegunClose, BegunCloses};
@@ -23,6 +22,7 @@ use self::upsert_columns::{ORDERS_MAX, UPSERT, UpsertColumns};
 use super::PostgresStore;
 use super::locks::FirstStatement;
 use super::settle::{REFUNDED_OR_SHARED, close, pay};
+use crate::sql::order_ids;
 use crate::{Actor, CloseRequest, ClosedOrder, OrderStore as _, Payment, PaymentOutcome, StoreError, StoreResult};
 
 /// Table of the rows about remote orders.
@@ -113,7 +113,7 @@ impl RemoteOrderTable {
             ]
         });
         let columns = pay::columns_of(by, trace, |(payment, _): &(&Payment, OrderStatus)| payment);
-        let paid = self.store.locks.run_after(Some(statuses), found, |(payment, _)| &payment.id, &pay::PAY, columns);
+        let paid = self.store.locks.run_after(Some(statuses), found, |(payment, _)| &payment.id, pay::PAY, columns);
         pay::reply(paid.await?)
     }
 
@@ -140,13 +140,9 @@ impl RemoteOrderTable {
         let rows = self
             .store
             .client
-            .query(&REFUNDED_OR_SHARED, &[&ids, &gateways, &trade_nos, &transactions, &combined])
+            .query(REFUNDED_OR_SHARED, &[&ids, &gateways, &trade_nos, &transactions, &combined])
             .await?;
-        let mut found = HashSet::new();
-        for row in rows {
-            found.extend(OrderId::new(row.try_get("id")?).ok());
-        }
-        Ok(found)
+        order_ids(&rows, "id")
     }
 
     /// Returns the orders of those requests whose idempotency key is recorded, so that the close was made before.
@@ -156,10 +152,7 @@ impl RemoteOrderTable {
         }
         let keys: Vec<String> = requests.iter().map(CloseRequest::idempotency_key).collect();
         let rows = self.store.client.query("select key from idempotency_keys where key = any($1)", &[&keys]).await?;
-        let mut recorded = HashSet::new();
-        for row in rows {
-            recorded.insert(row.try_get::<_, String>("key")?);
-        }
+        let recorded: HashSet<String> = rows.iter().map(|row| row.try_get("key")).collect::<Result<_, _>>()?;
         let requests = requests.iter().zip(&keys).filter(|(_, key)| recorded.contains(*key));
         Ok(requests.map(|(request, _)| request.id.clone()).collect())
     }
@@ -175,8 +168,8 @@ impl RemoteOrderTable {
             (texts(|payment| &payment.trade_no), texts(|payment| &payment.receipt.transaction_id));
         let paid_at: Vec<Option<OffsetDateTime>> = payments.iter().map(|payment| payment.receipt.paid_at).collect();
         let combined: Vec<bool> = payments.iter().map(|payment| payment.receipt.combined).collect();
-        let columns: [&(dyn ToSql + Sync); 6] = [&ids, &gateways, &trade_nos, &transactions, &paid_at, &combined];
-        self.execute(include_str!("record_paid_then_cancelled.sql"), &columns).await
+        let columns: Arguments<'_> = &[&ids, &gateways, &trade_nos, &transactions, &paid_at, &combined];
+        self.execute(include_str!("record_paid_then_cancelled.sql"), columns).await
     }
 
     /// Publishes an event for each of these payments, unless that was done before. The shop has not recorded them.
@@ -190,8 +183,8 @@ impl RemoteOrderTable {
             (texts(|payment| &payment.receipt.transaction_id), texts(|payment| &payment.receipt.amount.currency));
         let paid_at: Vec<Option<OffsetDateTime>> = payments.iter().map(|payment| payment.receipt.paid_at).collect();
         let amounts: Vec<i64> = payments.iter().map(|payment| payment.receipt.amount.minor).collect();
-        let columns: [&(dyn ToSql + Sync); 6] = [&ids, &gateways, &transactions, &paid_at, &amounts, &currencies];
-        self.execute(include_str!("announce_unrecorded.sql"), &columns).await
+        let columns: Arguments<'_> = &[&ids, &gateways, &transactions, &paid_at, &amounts, &currencies];
+        self.execute(include_str!("announce_unrecorded.sql"), columns).await
     }
 
     /// Returns the transactions by which these orders were paid, for those whose rows are paid.
@@ -236,7 +229,7 @@ impl RemoteOrderTable {
         trace: Option<&TraceParent>,
     ) -> StoreResult<ClosedOrder> {
         let columns = close::columns(by, trace, true);
-        close::reply(self.store.locks.run(requests, |request| &request.id, &close::CLOSE, columns).await?)
+        close::reply(self.store.locks.run(requests, |request| &request.id, close::CLOSE, columns).await?)
     }
 
     /// Returns the record of closes that have begun.
@@ -245,7 +238,7 @@ impl RemoteOrderTable {
         BegunCloses::new(self.store.client.clone())
     }
 
-    async fn execute(&self, statement: &str, columns: &[&(dyn ToSql + Sync)]) -> Result<(), StoreError> {
+    async fn execute(&self, statement: &str, columns: Arguments<'_>) -> Result<(), StoreError> {
         self.store.client.execute(statement, columns).await?;
         Ok(())
     }

@@ -1,94 +1,44 @@
 use std::collections::HashMap;
-use std::sync::LazyLock;
-use std::time::Duration;
 
-use order::{OrderId, PaymentFacts, Prepay, RELEASE_STOCK};
-use time::OffsetDateTime;
+use order::{OrderId, PaymentFacts, Prepay};
 use trace::TraceParent;
 
-use super::AGREEING;
-use crate::orders::postgres::locks::{Columns, Locked, locked};
-use crate::sql::CLOCK;
+use crate::orders::postgres::locks::{Locked, locked};
+use crate::sql::{Columns, seconds};
 use crate::{Actor, CloseRequest, ClosedOrder, ItemReply, Reply, StoreResult};
 
-/// Closes orders. The parts run as one statement, and each uses the results of those before it.
-pub(crate) static CLOSE: LazyLock<String> = LazyLock::new(|| {
-    [
-        AGREEING,
-        CLOCK,
-        include_str!("close_orders.sql"),
-        RELEASE_STOCK,
-        include_str!("log_closes.sql"),
-        include_str!("announce_closes.sql"),
-        include_str!("return_closes.sql"),
-    ]
-    .concat()
-});
+pub(crate) const CLOSE: &str = include_str!("close_orders.sql");
 
-/// Returns a function that makes the arguments of [`CLOSE`] for some orders. `is_closed_by_shop` is true if the shop's
-/// service has closed them already.
-pub(crate) fn columns<'a>(
-    by: &'a Actor,
-    trace: Option<&'a TraceParent>,
-    is_closed_by_shop: bool,
-) -> impl for<'w> Fn(&'w [CloseRequest]) -> Columns<'w> {
-    let with_author = with_author(by, trace, is_closed_by_shop);
-    move |requests: &[CloseRequest]| {
-        with_author(Orders {
-            ids: requests.iter().map(|request| request.id.as_str()).collect(),
-            deadlines: requests.iter().map(|request| Some(request.deadline.instant())).collect(),
-            keys: requests.iter().map(|request| Some(request.idempotency_key())).collect(),
-            payments: requests.iter().map(|request| payment_keys(&request.payments)).collect(),
-            rechecks: requests.iter().map(|request| request.recheck.map(|after| after.as_secs_f64())).collect(),
-        })
-    }
-}
-
-/// Returns a function that makes the arguments of [`CLOSE`] for orders that were not loaded.
-pub(crate) fn columns_of_due<'a>(
-    by: &'a Actor,
-    trace: Option<&'a TraceParent>,
-) -> impl for<'w> Fn(&'w [OrderId]) -> Columns<'w> {
-    let with_author = with_author(by, trace, false);
-    move |ids: &[OrderId]| {
-        with_author(Orders {
-            ids: ids.iter().map(OrderId::as_str).collect(),
-            deadlines: vec![None; ids.len()],
-            keys: vec![None; ids.len()],
-            payments: vec![None; ids.len()],
-            rechecks: vec![None; ids.len()],
-        })
-    }
-}
-
-/// Arguments of [`CLOSE`] with a value per order.
-struct Orders<'a> {
-    ids: Vec<&'a str>,
-    deadlines: Vec<Option<OffsetDateTime>>,
-    keys: Vec<Option<String>>,
-    payments: Vec<Option<String>>,
-    rechecks: Vec<Option<f64>>,
-}
-
-/// Returns a function that adds the arguments that all orders of a call share.
-fn with_author(
+/// Returns a function that makes the arguments of [`CLOSE`] for some orders. `is_closed_by_shop` is true if the shop has
+/// closed them already.
+pub(crate) fn columns(
     by: &Actor,
     trace: Option<&TraceParent>,
     is_closed_by_shop: bool,
-) -> impl for<'w> Fn(Orders<'w>) -> Columns<'w> {
+) -> impl Fn(&[CloseRequest]) -> Columns<'_> {
+    columns_of(by, trace, is_closed_by_shop, |request: &CloseRequest| (&request.id, Some(request)))
+}
+
+/// As [`columns`], for items that have an order each, and its request if the order was loaded.
+pub(crate) fn columns_of<T>(
+    by: &Actor,
+    trace: Option<&TraceParent>,
+    is_closed_by_shop: bool,
+    order: fn(&T) -> (&OrderId, Option<&CloseRequest>),
+) -> impl Fn(&[T]) -> Columns<'_> {
     let (by, trace) = (by.clone(), trace.map(|trace| trace.as_str().to_owned()));
-    move |orders: Orders<'_>| {
-        let operator = by.operator.as_ref();
+    move |items| {
+        let requests = || items.iter().map(|item| order(item).1);
         vec![
-            Box::new(orders.ids),
-            Box::new(orders.deadlines),
-            Box::new(orders.keys),
+            Box::new(items.iter().map(|item| order(item).0.as_str()).collect::<Vec<_>>()),
+            Box::new(requests().map(|request| Some(request?.deadline.instant())).collect::<Vec<_>>()),
+            Box::new(requests().map(|request| Some(request?.idempotency_key())).collect::<Vec<_>>()),
             Box::new(by.name.clone()),
-            Box::new(orders.payments),
+            Box::new(requests().map(|request| payment_keys(&request?.payments)).collect::<Vec<_>>()),
             Box::new(by.reason.clone()),
-            Box::new(operator.map(|person| person.kind.clone())),
-            Box::new(operator.map(|person| person.name.clone())),
-            Box::new(orders.rechecks),
+            Box::new(by.operator.as_ref().map(|operator| operator.kind.clone())),
+            Box::new(by.operator.as_ref().map(|operator| operator.name.clone())),
+            Box::new(requests().map(|request| Some(request?.recheck?.as_secs_f64())).collect::<Vec<_>>()),
             Box::new(trace.clone()),
             Box::new(is_closed_by_shop),
         ]
@@ -100,7 +50,7 @@ pub(crate) fn reply(Locked { rows, held, time }: Locked) -> StoreResult<ClosedOr
     let mut items = HashMap::with_capacity(rows.len());
     for row in &rows {
         let Ok(id) = OrderId::new(row.try_get("id")?) else { continue };
-        let lateness = Duration::try_from_secs_f64(row.try_get("late_s")?).unwrap_or_default();
+        let lateness = seconds(row.try_get("late_s")?);
         let without_stock = row.try_get("without_stock")?;
         items.insert(id, ItemReply::Done(ClosedOrder { lateness, without_stock }));
     }

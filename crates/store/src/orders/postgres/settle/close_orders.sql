@@ -1,18 +1,25 @@
--- Closes orders with everything that belongs to a close. Part of one statement, whose parts `CLOSE` in close.rs lists in
--- their order. lock_orders.sql has locked the orders in the same transaction.
+-- Closes orders, with stock, idempotency keys, log, events and the next query of their trades. Returns the closed orders, or a row without
+-- an ID if the clocks differ. locks/lock_orders.sql has locked the orders in the same transaction.
 --
--- $1: order IDs, each once.
--- $2: deadline of each order as it was loaded; null if it was not loaded, so that it closes if it is due.
--- $3: idempotency keys; null for orders that were not loaded.
--- $4: actor.
--- $5: payments that can no longer be made according to their gateways, as `payment_keys` in close.rs writes them; null
--- if the order had none.
--- $6: reason.
--- $7: type of the operator who requested the close, or null.
--- $8: name of that operator, or null.
--- $9: seconds until the trades are queried once more, or null.
--- $10: trace.
--- $11: true if the shop's service has closed the orders already, so that the close only has to be recorded.
+-- $1  text[]         order IDs, each once
+-- $2  timestamptz[]  deadline of each order as it was loaded; null if it was not loaded, so that it closes if it is due
+-- $3  text[]         idempotency keys; null for orders that were not loaded
+-- $4  text           actor
+-- $5  text[]         payments that can no longer be made, as `payment_keys` in close.rs writes them; null if the order had none
+-- $6  text           reason
+-- $7  text           type of the operator who requested the close, or null
+-- $8  text           name of that operator, or null
+-- $9  float8[]       seconds until the trades are queried once more, or null
+-- $10 text           trace, or null
+-- $11 boolean        true if the shop has closed the orders already, so that the close only has to be recorded
+
+-- The database's clock is read once, because it may be set at any moment. Nothing is changed unless it agrees with the clock of the
+-- process, which pipelined_transaction.rs has set. Without that setting, as in psql, it counts as agreeing.
+with clock as materialized (
+    select now, coalesce(now between times[1] and times[2], true) as agrees
+    from (select nullif(current_setting('overdue.agreeing_times', true), '')::timestamptz[] as times,
+                 clock_timestamp() as now offset 0) reading
+),
 request as (
     select * from unnest($1::text[], $2::timestamptz[], $3::text[], $5::text[], $9::float8[]) with ordinality
         as request (id, deadline, key, unpayable, recheck_s, position)
@@ -32,16 +39,19 @@ ended as (
       and ($11::boolean or (
           -- Deadlines are cut as in load.sql. An order that may be held since a switch must be loaded first.
           case when request.deadline is null then o.payment_deadline between
-                  coalesce((select held_before from order_book where is_only and switched_at is not null), '-infinity') and (select now from clock)
+                  coalesce((select held_before from order_book where is_only and switched_at is not null), '-infinity')
+                  and (select now from clock)
               else greatest(least(o.payment_deadline, '9000-01-01Z'), '2000-01-01Z') = request.deadline end
           and not exists (
               select from payments p
               where p.order_id = request.id and p.gateway <> 'none' and p.state <> 'closed'
                 and not (p.state = 'paid' and exists (
                     select from refunds r
-                    where r.order_id = p.order_id and r.gateway = p.gateway and r.transaction_id = p.transaction_id and r.state <> 'needs_person'
+                    where r.order_id = p.order_id and r.gateway = p.gateway and r.transaction_id = p.transaction_id
+                      and r.state <> 'needs_person'
                       and r.refund_no not like 'unplaced-%' and r.refund_no not like 'shared-%' offset 0))
-                and p.gateway || chr(31) || p.trade_no || chr(31) || p.prepay <> all (string_to_array(coalesce(request.unpayable, ''), chr(30)))
+                and p.gateway || chr(31) || p.trade_no || chr(31) || p.prepay
+                    <> all (string_to_array(coalesce(request.unpayable, ''), chr(30)))
               offset 0)
           -- An order without a row in `payments` is paid at the default gateway, if there is one and trade numbers
           -- there can be like its ID.
@@ -50,12 +60,14 @@ ended as (
                or not exists (
                    select from gateways g
                    where g.is_default and request.id ~ coalesce(g.trade_nos, '')
-                     and g.name || chr(31) || request.id || chr(31) || 'attempted' <> all (string_to_array(coalesce(request.unpayable, ''), chr(30)))
+                     and g.name || chr(31) || request.id || chr(31) || 'attempted'
+                         <> all (string_to_array(coalesce(request.unpayable, ''), chr(30)))
                    offset 0))
       ))
       -- Only a view can show an order twice.
       and case when (select relkind in ('r', 'p') from pg_class where oid = 'orders'::regclass) then true
-          else (select case when count(*) > 1 then overdue_refuse_copy('orders', request.id) else true end from orders same where same.id = request.id)
+          else (select case when count(*) > 1 then overdue_refuse_copy('orders', request.id) else true end
+                from orders same where same.id = request.id)
           end
     returning o.id, o.status, o.closed_at, o.amount_minor, o.currency, request.key as given_key, request.recheck_s, request.position,
         coalesce(request.deadline, greatest(least(o.payment_deadline, '9000-01-01Z'), '2000-01-01Z')) as deadline
@@ -78,3 +90,96 @@ settled as (
     select * from closed
     where is_first or (select relkind in ('r', 'p') from pg_class where oid = 'orders'::regclass)
 ),
+-- The next four parts release the stock. They also stand in record_payments.sql and order/src/release_stock.sql, and a test compares them.
+--
+-- Sum of the order lines per SKU, so that each SKU is updated once, even if an order names it twice. The sum keeps the
+-- type of the quantities, so fractions are not rounded. Lines with a quantity of 0 or less, and orders without reserved
+-- stock, change nothing. The status `revived` stands for a closed order that is paid now, from the available stock.
+lines as materialized (
+    select settled.id, settled.status::text as status, i.sku_id, i.quantity
+    from settled
+    join order_items i on i.order_id = settled.id
+    where not exists (select from unreserved_orders u where u.order_id = settled.id collate "C" offset 0)
+),
+reserved as materialized (
+    select sku_id, coalesce(sum(quantity) filter (where status <> 'revived'), 0) as quantity,
+           coalesce(sum(case status when 'revived' then -quantity else quantity end) filter (where status <> 'paid'), 0) as returned
+    from lines
+    where quantity > 0
+    group by sku_id
+),
+-- Rows are locked in the order of their SKUs, after the orders, as in all other statements.
+stock as materialized (
+    select s.sku_id, reserved.quantity, reserved.returned
+    from inventory s
+    join reserved on reserved.sku_id = s.sku_id
+    order by s.sku_id
+    for no key update of s
+),
+moved as (
+    update inventory s
+    set available = s.available + stock.returned, reserved = s.reserved - stock.quantity
+    from stock
+    where s.sku_id = stock.sku_id
+      -- Only a view can show a SKU twice, which would release its stock twice.
+      and case when (select relkind in ('r', 'p') from pg_class where oid = 'inventory'::regclass) then true
+          else (select case when count(*) > 1 then overdue_refuse_copy('inventory', stock.sku_id) else true end
+                from inventory same where same.sku_id = stock.sku_id)
+          end
+),
+recorded as (
+    insert into idempotency_keys (key, order_id, outcome, created_at)
+    select key, id, 'closed', closed_at from closed where is_first
+),
+missing_skus as (
+    select sku_id from reserved r where not exists (select from inventory s where s.sku_id = r.sku_id offset 0)
+),
+-- Items whose stock cannot be returned, because the SKU does not exist or the quantity is not positive.
+without_stock as (
+    select id, string_agg(sku_id, ', ' order by sku_id) as skus
+    from lines
+    where not quantity > 0 or sku_id in (select sku_id from missing_skus)
+    group by id
+),
+logged as (
+    insert into order_log (order_id, from_status, to_status, reason, actor, idempotency_key, operator_type, operator, at)
+    select c.id, 'pending', 'closed',
+           $6 || coalesce('; no stock came back of: ' || without_stock.skus, '') || case when c.is_first
+               then '' else '; it had ended before' end,
+           $4, c.key, $7, $8, c.closed_at
+    from closed c
+    left join without_stock on without_stock.id = c.id
+),
+-- The events have the form of `overdue_event`. Their text is put together here, because PostgreSQL's functions for JSON objects take four
+-- times as long, a fifth of the whole close. A row of the outbox takes up to 256 events, and fewer if a long reason could make it larger
+-- than half a MiB: an ID has at most 128 bytes, which are three times in the text, and escaping doubles them at most. Items add about a
+-- quarter of a MiB at most.
+announced as (
+    insert into outbox (order_id, due_at, traceparent, event, event_id, data, events)
+    select min(id), min(closed_at), $10, 'batch', min(key),
+           ('[' || string_agg(
+               '{"event":"order.closed","id":' || to_json(key) || ',"order_id":' || json_id || ',"time":' || json_closed_at
+               || ',"data":{"order_id":' || json_id || ',"payment_deadline":' || json_deadline || ',"closed_at":' || json_closed_at
+               || (select ',"reason":' || to_json($6::text) || ',"actor":' || to_json($4::text) || ',"amount_minor":')
+               || coalesce(amount_minor::text, 'null') || ',"currency":' || coalesce(to_json(currency)::text, 'null')
+               || ',"items":' || items || '}}', ',') || ']')::json,
+           count(*)
+    from (select c.*, to_json(c.id)::text as json_id, to_json(c.closed_at)::text as json_closed_at, i.items,
+                 sum(octet_length(i.items)) over (rows unbounded preceding) / 262144 as bytes_part
+          from closed c, overdue_items(c.id) i
+          where c.is_first) c
+    group by bytes_part, (position - 1) / (select greatest(least(256, 524288 / (1500 + 6 * octet_length($6 || $4))), 1))
+),
+-- The trades are queried once more later.
+armed as (
+    insert into outbox (order_id, due_at, traceparent)
+    select id, closed_at + recheck_s * interval '1 second', $10 from closed where recheck_s is not null
+)
+select null as id, now, null as without_stock, null as late_s from clock where not agrees
+union all
+select c.id, c.closed_at, without_stock.skus,
+       -- Orders that were due before Overdue first ran here do not count as late.
+       case when c.is_first and c.deadline >= coalesce((select registered_at from order_book where is_only), '-infinity')
+           then date_part('epoch', c.closed_at - c.deadline) else 0 end
+from closed c
+left join without_stock on without_stock.id = c.id

@@ -1,29 +1,19 @@
-//! Statements that settle orders: `close.rs` closes them, and `pay.rs` records their payments. Each is one statement
-//! that also writes stock, log, refunds and events, so it is put together from parts.
+//! Statements that settle orders: `close_orders.sql` closes them, and `record_payments.sql` records their payments. Each
+//! also writes stock, log and events. `close.rs` and `pay.rs` make their arguments and read their rows.
+//! CONTRIBUTING.md shows how to explain them in psql.
 
 pub(super) mod close;
 pub(super) mod pay;
 
-use std::sync::LazyLock;
+pub(super) const REFUNDED_OR_SHARED: &str = include_str!("refunded_or_shared.sql");
 
-/// First part of both statements: the times that `pipelined_transaction.rs` sets. They are no argument, so that the
-/// statements can be tried by hand.
-const AGREEING: &str =
-    "with agreeing as (select nullif(current_setting('overdue.agreeing_times', true), '')::timestamptz[] as times),\n";
-
-/// Part of a statement that adds to the rows of its part `payment` how their transactions are used already.
-const TRANSACTION_USE: &str = include_str!("transaction_use.sql");
-
-/// Selects payments whose transaction is refunded or pays another trade. $1: order IDs. $2: gateways. $3: trade
-/// numbers. $4: transaction IDs. $5: true if the transaction pays several trades.
-pub(super) static REFUNDED_OR_SHARED: LazyLock<String> = LazyLock::new(|| {
-    [
-        "with payment as (
-             select * from unnest($1::text[], $2::text[], $3::text[], $4::text[], $5::boolean[])
-                 as payment (id, gateway, trade_no, transaction_id, combined)
-         ),\n",
-        TRANSACTION_USE,
-        include_str!("refunded_or_shared.sql"),
-    ]
-    .concat()
-});
+#[cfg(test)]
+mod tests {
+    /// These parts are no function of the database, because they change tables in the snapshot of their statement.
+    #[test]
+    fn all_statements_release_stock_alike() {
+        for statement in [super::close::CLOSE, super::pay::PAY] {
+            assert!(statement.contains(order::RELEASE_STOCK), "order/src/release_stock.sql differs in:\n{statement}");
+        }
+    }
+}

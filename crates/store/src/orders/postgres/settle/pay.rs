@@ -1,36 +1,17 @@
 use std::collections::HashMap;
-use std::sync::LazyLock;
 
-use order::{OrderId, RELEASE_STOCK};
+use order::OrderId;
 use time::OffsetDateTime;
 use trace::TraceParent;
 
-use super::{AGREEING, TRANSACTION_USE};
-use crate::orders::postgres::locks::{Columns, Locked, locked};
-use crate::sql::{ANNOUNCE_EVENTS, CLOCK};
+use crate::orders::postgres::locks::{Locked, locked};
+use crate::sql::Columns;
 use crate::{Actor, ItemReply, Payment, PaymentOutcome, Reply, StoreError, StoreResult};
 
-/// Records payments. The parts run as one statement, and each uses the results of those before it.
-pub(crate) static PAY: LazyLock<String> = LazyLock::new(|| {
-    [
-        AGREEING,
-        CLOCK,
-        include_str!("payment_input.sql"),
-        TRANSACTION_USE,
-        include_str!("record_payments.sql"),
-        RELEASE_STOCK,
-        include_str!("log_payments.sql"),
-        ANNOUNCE_EVENTS,
-        include_str!("return_payments.sql"),
-    ]
-    .concat()
-});
+pub(crate) const PAY: &str = include_str!("record_payments.sql");
 
 /// Returns a function that makes the arguments of [`PAY`] for some payments.
-pub(crate) fn columns<'a>(
-    by: &'a Actor,
-    trace: Option<&'a TraceParent>,
-) -> impl for<'w> Fn(&'w [Payment]) -> Columns<'w> {
+pub(crate) fn columns(by: &Actor, trace: Option<&TraceParent>) -> impl Fn(&[Payment]) -> Columns<'_> {
     columns_of(by, trace, |payment| payment)
 }
 
@@ -39,7 +20,7 @@ pub(crate) fn columns_of<T>(
     by: &Actor,
     trace: Option<&TraceParent>,
     payment: fn(&T) -> &Payment,
-) -> impl for<'w> Fn(&'w [T]) -> Columns<'w> {
+) -> impl Fn(&[T]) -> Columns<'_> {
     let (by, trace) = (by.name.clone(), trace.map(|trace| trace.as_str().to_owned()));
     move |items: &[T]| {
         let payments = || items.iter().map(payment);

@@ -1,0 +1,43 @@
+-- Counts what the start page of the console shows. $1: `COUNT_MAX + 1`, which limits the index entries that each part reads.
+select clock_timestamp() as now,
+    overdue.count as overdue_count, overdue.oldest as overdue_oldest,
+    due_in_an_hour.count as due_in_an_hour_count, due_in_an_hour.oldest as due_in_an_hour_oldest,
+    due_in_an_hour.soon as due_in_minutes_count,
+    timeouts.count as timeouts_count, timeouts.oldest as timeouts_oldest,
+    events.count as events_count, events.oldest as events_oldest,
+    timers_overdue.count as timers_overdue_count, timers_overdue.oldest as timers_overdue_oldest,
+    timers_due.count as timers_due_count, timers_due.oldest as timers_due_oldest,
+    refunds.count as refunds_count, refunds.oldest as refunds_oldest,
+    refunds_waiting.count as refunds_waiting_count, refunds_waiting.oldest as refunds_waiting_oldest
+from
+    (select count(*) as count, min(at) as oldest from (
+        select greatest(payment_deadline, '2000-01-01Z') as at from orders
+        where status = 'pending' and payment_deadline < statement_timestamp() - interval '1 minute'
+          and payment_deadline >= coalesce((select held_before from order_book where is_only and switched_at is not null), '-infinity')
+        order by payment_deadline limit $1) each_one) overdue,
+    (select count(*) as count, null::timestamptz as oldest,
+            count(*) filter (where at < statement_timestamp() + interval '5 minutes') as soon
+     from (
+        select payment_deadline as at from orders
+        where status = 'pending' and payment_deadline >= statement_timestamp()
+          and payment_deadline < statement_timestamp() + interval '1 hour'
+        order by payment_deadline limit $1) each_one) due_in_an_hour,
+    (select count(*) as count, min(at) as oldest from (
+        select created_at as at from outbox where event is null order by id limit $1) each_one) timeouts,
+    (select count(*) as count, min(at) as oldest from (
+        select created_at as at from outbox where event is not null order by id limit $1) each_one) events,
+    (select count(*) as count, min(at) as oldest from (
+        select due_at as at from timers
+        where state = 'armed' and due_at < statement_timestamp() - interval '1 minute'
+          and changed_at < statement_timestamp() - interval '1 minute'
+        order by timers.due_at limit $1) each_one) timers_overdue,
+    (select count(*) as count, min(at) as oldest from (
+        select null::timestamptz as at from timers
+        where state = 'armed' and due_at >= statement_timestamp() and due_at < statement_timestamp() + interval '1 hour'
+        order by timers.due_at limit $1) each_one) timers_due,
+    (select count(*) as count, min(at) as oldest from (
+        select created_at as at from refunds where state = 'needs_person' order by created_at limit $1) each_one) refunds,
+    (select count(*) as count, min(at) as oldest from (
+        select coalesce(retried_at, created_at) as at from refunds
+        where state in ('requested', 'processing') and state = 'requested'
+          and coalesce(retried_at, created_at) < statement_timestamp() - interval '1 hour' limit $1) each_one) refunds_waiting

@@ -1,0 +1,31 @@
+use std::time::Duration;
+
+use order::OrderId;
+use tokio_postgres::Row;
+use tokio_postgres::types::ToSql;
+
+use crate::StoreError;
+
+/// Arguments that a function has made for a statement: each is an array with a value per order, or a single value.
+pub(crate) type Columns<'a> = Vec<Box<dyn ToSql + Sync + Send + 'a>>;
+
+/// Borrows arguments as the driver needs them.
+pub(crate) fn arguments<'a>(columns: &'a Columns<'_>) -> Vec<&'a (dyn ToSql + Sync)> {
+    columns.iter().map(|column| &**column as _).collect()
+}
+
+/// Converts a count or limit. One that is too large for PostgreSQL stands for the largest.
+pub(crate) fn bigint(number: impl TryInto<i64>) -> i64 {
+    number.try_into().unwrap_or(i64::MAX)
+}
+
+/// Converts seconds that the database has computed. A negative number stands for zero.
+pub(crate) fn seconds(seconds: f64) -> Duration {
+    Duration::try_from_secs_f64(seconds).unwrap_or_default()
+}
+
+/// Returns the order IDs in a column. Nulls and invalid IDs are left out, because no such order can be settled.
+pub(crate) fn order_ids<C: FromIterator<OrderId>>(rows: &[Row], column: &str) -> Result<C, StoreError> {
+    let id = |row: &Row| Ok(row.try_get::<_, Option<&str>>(column)?.and_then(|id| OrderId::new(id).ok()));
+    rows.iter().map(id).filter_map(Result::transpose).collect()
+}
