@@ -1,11 +1,15 @@
 //! Connections to PostgreSQL. Two drivers reach the same server in the same way, with the same hosts, TLS and session
 //! settings from one URL: sqlx takes part in a shop's transactions and runs migrations, tokio-postgres serves the
-//! worker. Begin with [`DatabaseUrl`], then [`SqlxPool`] and [`Client`]; [`migrate`] and [`check`] look after the
+//! worker. Begin with [`DatabaseUrl`], then [`SqlxPool`] and [`Client`]; [`migrate()`] and [`check()`] look after the
 //! schema.
 //!
 //! Neither driver can replace the other. Services with sqlx must be able to arm timeouts in their own transactions. The
 //! worker cancels calls, for example at a time limit, and a cancelled `begin()` of sqlx can return a connection with an
 //! open transaction to the pool. tokio-postgres rolls back, and it can also send several statements in one round trip.
+//!
+//! Using only tokio-postgres inside the program would remove about 400 lines here (`sqlx_pool`, `channel_binding`,
+//! `session_comparison`, a part of `pool`). But the program would need its own migrator and a second version of the
+//! crate `outbox`, and its API would stop using the functions that shops link.
 
 mod attempt_failure;
 mod channel_binding;

@@ -220,9 +220,9 @@ impl<M: Manager<Error = DatabaseError>> Bounded<M> {
     }
 
     fn close_idle(&self) {
-        let mut looked_at = self.last_idle_check.lock().unwrap_or_else(PoisonError::into_inner);
-        if looked_at.elapsed() > IDLE_MAX {
-            *looked_at = Instant::now();
+        let mut checked_at = self.last_idle_check.lock().unwrap_or_else(PoisonError::into_inner);
+        if checked_at.elapsed() > IDLE_MAX {
+            *checked_at = Instant::now();
             self.pool.retain(|_, metrics| metrics.last_used() < IDLE_MAX);
         }
     }

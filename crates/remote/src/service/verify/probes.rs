@@ -154,7 +154,7 @@ pub(super) fn close(probe: &Probe) -> Value {
     json!({
         "id": probe.id, "do": "close", "key": format!("payment-timeout:{}:{deadline}", probe.id),
         "if": { "status": "pending", "payment_deadline": probe.payment_deadline, "revision": probe.revision },
-        "reason": "payment timeout", "actor": "overdue shop verify",
+        "reason": "payment timeout", "actor": "overdue book verify",
     })
 }
 
@@ -162,7 +162,7 @@ pub(super) fn close(probe: &Probe) -> Value {
 pub(super) fn pay(probe: &Probe, transaction_id: &str) -> Value {
     json!({
         "id": probe.id, "do": "pay", "key": format!("payment:{}:{transaction_id}", probe.id),
-        "if": { "status": "pending" }, "reason": "paid at the gateway", "actor": "overdue shop verify",
+        "if": { "status": "pending" }, "reason": "paid at the gateway", "actor": "overdue book verify",
         "receipt": {
             "gateway": "probe", "trade_no": probe.id, "transaction_id": transaction_id, "paid_at": null,
             "amount_minor": AMOUNT_MINOR, "currency": CURRENCY, "combined": false,
