@@ -1,4 +1,4 @@
-# `make` alone prints this list. CI runs the targets that a person runs.
+# `make` alone prints this list. CI runs the targets that a developer runs.
 
 # Every target that needs servers brings them up first and runs with their settings.
 LOCAL := scripts/local run

@@ -130,9 +130,7 @@ async fn close(servers: &Servers, count: u32, without: &Without) -> Result<f64> 
     let text = |name| statements.iter().find(|(is, _)| *is == name).map(|(_, text)| *text).context("a statement");
     let (lock, load) = (text("lock")?, text("load")?);
     let close = match without {
-        Without::Text(from, to) => {
-            text("close")?.replacen(between(text("close")?, from, to)?, "", 1) + ARGUMENTS
-        }
+        Without::Text(from, to) => text("close")?.replacen(between(text("close")?, from, to)?, "", 1) + ARGUMENTS,
         Without::InlineStock => {
             let (function, close) = with_stock_function(text("close")?)?;
             stage.world.execute(&function).await;

@@ -45,6 +45,7 @@ begin
     event := kind;
     event_id := id;
     data := case name
+        -- The worker puts this event together itself, in close_orders.sql: change both.
         when 'order.closed' then json_build_object(
             'order_id', subject, 'payment_deadline', deadline, 'closed_at', fact_at, 'reason', reason, 'actor', actor,
             'amount_minor', amount, 'currency', currency, 'items', items)

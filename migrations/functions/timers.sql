@@ -3,6 +3,8 @@
 -- Arms or moves a timer in the transaction of the caller. Returns its revision. The last call wins, and a time in the past fires at once.
 -- Repeating a call changes nothing, even after the timer has fired. `version` is for senders whose calls can overtake each other: a call
 -- does nothing unless its version is higher than all before.
+--
+-- The rules for kind, subject and data also stand in the constraints of `timers` and `outbox`, and in the crate `order` (timer_id.rs).
 create or replace function overdue_arm(kind text, subject text, due_at timestamptz, data json default null, version bigint default null)
 returns bigint language plpgsql security definer as $$
 #variable_conflict use_variable
@@ -87,7 +89,8 @@ end
 $$;
 
 -- Writes a timeout for a timer that was armed or moved to an earlier time. A timer that is moved to a later time needs none: its message
--- arrives early, and waits on. A dump has the outbox, too.
+-- arrives early, and waits on. A restored timer needs none either, because the dump has its row of the
+-- outbox.
 create or replace function overdue_timer_armed() returns trigger language plpgsql security definer as $$
 begin
     if not overdue_restores() then

@@ -12,9 +12,9 @@ use tests::{ShopService, World, eventually, impatient_command, simulator};
 use time::OffsetDateTime;
 
 use crate::api::Server;
-use crate::elsewhere::{id, load};
 use crate::event_items::written;
 use crate::own_tables::{order, world_over};
+use crate::remote_orders::{id, load};
 use crate::rights::DatabaseRoles;
 
 use PaymentOutcome::{AlreadyRecorded, Duplicate, Late, Revived};
@@ -242,7 +242,7 @@ async fn orders_behind_views_are_revived() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_shops_service_revives_its_order_if_the_rule_allows_it() {
     let (world, shop) = (World::new().await, ShopService::default());
-    let store = crate::elsewhere::store(&world, &shop);
+    let store = crate::remote_orders::store(&world, &shop);
     store::register_order_location(&world.client(1, Purpose::Shop), store::OrderLocation::ShopService).await.unwrap();
     for name in ["default", "revived", "too-late"] {
         shop.order(name, -1);
@@ -265,7 +265,7 @@ async fn a_shops_service_revives_its_order_if_the_rule_allows_it() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_close_that_is_recorded_late_does_not_refund_the_payment_that_the_shop_keeps() {
     let (world, shop) = (World::new().await, ShopService::default());
-    let (store, payments) = (crate::elsewhere::store(&world, &shop), [payment(&id("raced"), 0)]);
+    let (store, payments) = (crate::remote_orders::store(&world, &shop), [payment(&id("raced"), 0)]);
     store::register_order_location(&world.client(1, Purpose::Shop), store::OrderLocation::ShopService).await.unwrap();
     accept(&world).await;
     shop.order("raced", -1);

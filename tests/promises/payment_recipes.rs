@@ -4,7 +4,7 @@ use store::Actor;
 use tests::World;
 use tests::manual::{code_blocks, section};
 
-use crate::elsewhere::id;
+use crate::remote_orders::id;
 
 async fn follow(world: &World, heading: &str) {
     world.execute(&code_blocks(&section("docs/payments.md", heading), "sql")[0]).await;

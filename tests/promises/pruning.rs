@@ -6,10 +6,10 @@ use ::store::{OrderStore as _, PaymentOutcome};
 use serde_json::{Value, json};
 use tests::{ShopService, World, eventually};
 
-use crate::elsewhere::{id, store};
 use crate::event_items::written;
 use crate::late_payments::{pay, payment};
 use crate::own_tables::world_over;
+use crate::remote_orders::{id, store};
 use crate::rights::DatabaseRoles;
 
 /// Gives the orders that meet a condition the records of a close and of a refunded payment, as of their deadline.

@@ -10,10 +10,10 @@ use store::{ReminderAction, ReminderSearch, Reminders};
 use tests::{EndpointFile, Receiver, ShopService, World, endpoint, eventually, impatient_command, simulator};
 
 use crate::api::Server;
-use crate::elsewhere::with_service;
 use crate::event_items::written;
 use crate::events::{assert_message, document, heard, listen};
 use crate::own_tables::world_over;
+use crate::remote_orders::with_service;
 use crate::rights::DatabaseRoles;
 
 /// Inserts an order of one `tea` that was created so long ago, and is due in so long.

@@ -21,8 +21,8 @@ use tests::{
 use url::Url;
 use worker::PipelineSettings;
 
-use crate::elsewhere::store_by;
-use crate::elsewhere_payments::trade;
+use crate::remote_orders::store_by;
+use crate::remote_payments::trade;
 
 const PASSWORD: &str = "secret-of-a-test";
 

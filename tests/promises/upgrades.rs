@@ -75,20 +75,26 @@ async fn functions(world: &World) -> Vec<String> {
 async fn migrate_replaces_older_functions_and_keeps_their_rights() {
     let world = World::bare(&[]).await;
     let current = functions(&world).await;
-    // The search path begins with another schema, where no function may be created.
-    world.execute("create schema shop").await;
-    for older in ["functions_revision = functions_revision - 1", "functions_checksums = '{other}'"] {
+    // A backup holds this lock.
+    let mut backup = world.connection().await;
+    let mut dumping = backup.begin().await.unwrap();
+    sqlx::raw_sql("lock table overdue_migrations, orders in access share mode").execute(&mut *dumping).await.unwrap();
+    // In the last case, the `migrate` of a newer program has ended between its tables and its functions.
+    let newer_tables = "functions_revision = 0;
+        insert into overdue_migrations (version, description, success, checksum, execution_time, oldest_program)
+        values (9001, 'newer', true, '', 0, 18)";
+    for older in ["functions_revision = functions_revision - 1", "functions_checksums = '{other}'", newer_tables] {
         world.execute(&format!("{CALLER}; update overdue_migrations set {older}")).await;
         let refused = world.overdue(&["audit"]).await;
         assert_eq!(refused.status.code(), Some(4), "{refused:?}");
         assert!(String::from_utf8_lossy(&refused.stderr).contains("run `overdue migrate`"), "{refused:?}");
-        let mut migrate = world.command(&["migrate"]);
-        let migrated = migrate.env("OVERDUE_DATABASE_URL", world.database_url_in("shop,public")).output().await;
-        assert!(migrated.as_ref().unwrap().status.success(), "{migrated:?}");
+        let mut migrating = world.start(&["migrate"]);
+        assert!(migrating.ended().await.success(), "{}", migrating.log_text());
         assert_eq!(world.number(HAS_OTHER_CALLER).await, 0, "{older}");
-        world.execute("select overdue_find_tables()").await;
         assert_eq!(functions(&world).await, current, "{older}");
     }
+    dumping.commit().await.unwrap();
+    drop(backup);
     world.close().await;
 }
 

@@ -44,7 +44,7 @@ impl Replica {
             Ok(Err(OrderError::Unknown(_))) => None,
             Ok(Err(error)) => self.pause(&error.to_string()),
             Err(_) => {
-                // A late response must not be taken for that to the next query.
+                // A late response must not be mistaken for the next query's.
                 connection.discard();
                 self.pause("it does not respond")
             }

@@ -1,3 +1,6 @@
+//! Names of Overdue's tables. Sessions check that row security hides no row of them, and that the search path finds no
+//! other table in their place.
+
 /// Overdue's tables. Those of [`SHOP_TABLES`] may be views over a shop's own.
 pub(crate) const TABLES: [&str; 32] = [
     "api_requests",
@@ -41,7 +44,7 @@ pub(crate) const SHOP_TABLES: [&str; 4] = ["inventory", "order_items", "order_lo
 mod tests {
     use super::*;
 
-    /// A table that is missing in the list could look emptier than it is.
+    /// Row security could hide the rows of an unlisted table without an error.
     #[test]
     fn every_table_of_the_migrations_is_listed() {
         let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/../../migrations");

@@ -25,8 +25,8 @@ type Build = fn(&AccountSettings, &Environment) -> Result<Option<Arc<dyn Payment
 /// Client of an account, with the name of its gateway.
 type NamedGateway = (String, Arc<dyn PaymentGateway>);
 
-/// All supported gateways. To add one, implement `PaymentGateway` in the crate `payment`, and add its name and settings
-/// here.
+/// All supported gateways. To add one, implement `PaymentGateway` in the crate `payment`, add a row here, and add
+/// its settings to `settings/gateways.rs` and `settings/gateway_accounts.rs`.
 const GATEWAYS: [(GatewayName, Build); 3] = [
     (GatewayName::Wechat, |settings, environment| Ok(wechat(&settings.wechat, environment)?.map(shared))),
     (GatewayName::Alipay, |settings, environment| Ok(alipay(&settings.alipay, environment)?.map(shared))),

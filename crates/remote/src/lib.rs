@@ -7,18 +7,18 @@
 mod missed_orders;
 mod reconcile;
 mod remote_store;
+mod replies;
 mod search;
 mod service;
 mod shop;
 mod tables;
-mod terms;
 mod unclear_orders;
 mod upcoming_orders;
 
 pub use remote_store::RemoteStore;
+pub use replies::reply_to_load;
 pub use search::OrderSearch;
 pub use service::{CallFault, Feature, ShopService, ShopServiceSettings, verify};
 pub use shop::{LoadResult, NoVerdict, Outcome, ReportedOrder, Settled, Shop, Verdicts};
 pub use tables::ShopTables;
-pub use terms::reply_to_load;
 pub use upcoming_orders::UpcomingOrders;

@@ -5,8 +5,8 @@ use std::collections::HashMap;
 use order::{OrderId, OrderStatus};
 use store::{Actor, BegunClose, BegunCloses, CloseRequest, ItemReply, LoadedOrder, RemoteOrderTable, StoreError};
 
+use crate::replies::{UNANSWERED, close_request, reply_to_close, reply_to_load};
 use crate::shop::{LoadResult, Outcome, ReportedOrder, Shop};
-use crate::terms::{UNANSWERED, closing, reply_to_close, reply_to_load};
 
 /// Replies for the orders that must be loaded again, or need an operator.
 type Replies = HashMap<OrderId, ItemReply<LoadedOrder>>;
@@ -31,7 +31,7 @@ impl Reconciler<'_> {
         for (id, facts) in reported {
             let Some(local) = kept.get(id).map(|kept| kept.facts.status) else { continue };
             match (local, facts.status) {
-                (OrderStatus::Pending, OrderStatus::Pending) => pending.push(closing(id, facts)),
+                (OrderStatus::Pending, OrderStatus::Pending) => pending.push(close_request(id, facts)),
                 (local, remote) if agrees(local, remote) => {}
                 (OrderStatus::Pending, OrderStatus::Closed) => closed.push(id.clone()),
                 (OrderStatus::Pending, remote) => ended.push((id.clone(), local, remote)),
@@ -65,7 +65,7 @@ impl Reconciler<'_> {
                 Some(Ok(LoadResult::Order(facts)))
                     if self.begun.is_some() && (local, facts.status) == (OrderStatus::Closed, OrderStatus::Paid) => {}
                 Some(Ok(LoadResult::Order(facts))) if facts.status == OrderStatus::Pending => {
-                    pending.push(closing(id, &facts));
+                    pending.push(close_request(id, &facts));
                 }
                 Some(Ok(LoadResult::Order(facts))) => others.push((id.clone(), local, facts.status)),
                 verdict => drop(left.insert(id.clone(), reply_to_load(verdict))),
@@ -128,7 +128,7 @@ impl Reconciler<'_> {
             return Ok(left);
         }
         let by = Actor::on_timeout("worker");
-        let closings: Vec<CloseRequest> = ids.iter().map(|id| closing(id, &reported[id])).collect();
+        let closings: Vec<CloseRequest> = ids.iter().map(|id| close_request(id, &reported[id])).collect();
         let (mut by_overdue, mut by_shop, mut partial_failure) = (Vec::new(), Vec::new(), None);
         if let Some(begun) = self.begun {
             let begun = begun.begun(ids).await?;

@@ -17,8 +17,8 @@ use trace::TraceParent;
 
 use crate::missed_orders::MissedOrders;
 use crate::reconcile::Reconciler;
+use crate::replies::{remote_order, reply_to_load};
 use crate::shop::{LoadResult, ReportedOrder, Settled, Shop};
-use crate::terms::{remote_order, reply_to_load};
 use crate::unclear_orders::UnclearOrders;
 
 /// Order store for orders that a shop has. The shop reports the state of an order, and closes it together with its

@@ -16,6 +16,7 @@
 //! | `check` | checks for doctor, audit and metrics |
 //! | `monitoring` | data for the console: processes, steps of orders, actions of operators |
 //! | `registered_services`, `table_places` | what belongs to this database, and not to a copy of it |
+//! | `stopped_endpoints` | webhook endpoints that get no events |
 //! | `sql` | errors, and helpers for all statements |
 
 mod check;

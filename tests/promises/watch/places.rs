@@ -5,8 +5,8 @@ use serde_json::json;
 use tests::{Process, ShopService, WatchReport, World, eventually, impatient_command, simulator};
 
 use super::{SWEEPING, has_listed, has_recorded};
-use crate::elsewhere::with_service;
 use crate::own_tables::{order, world_over};
+use crate::remote_orders::with_service;
 use crate::rights::DatabaseRoles;
 
 #[tokio::test(flavor = "multi_thread")]

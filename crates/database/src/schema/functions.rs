@@ -35,19 +35,18 @@ pub(super) async fn apply(connection: &mut PgConnection) -> Result<(), sqlx::Err
         return Ok(());
     }
     let mut transaction = connection.begin().await?;
-    let path: String = sqlx::query_scalar("show search_path").fetch_one(&mut *transaction).await?;
-    // Functions belong beside the tables, even if the search path begins with another schema. Their bodies are not
-    // checked, because that would lock tables, and would depend on the order of the files.
-    let begin = "alter table overdue_migrations add column if not exists functions_revision bigint,
-                                                add column if not exists functions_checksums text[];
-                 set local check_function_bodies = off;
-                 select set_config('search_path', relnamespace::regnamespace::text, true)
-                 from pg_class where oid = 'overdue_migrations'::regclass";
-    sqlx::raw_sql(begin).execute(&mut *transaction).await?;
+    // A change of the table waits for running backups, so it is made only once.
+    let add_columns = "do $$ begin
+        if not exists (select from overdue_migrations m where to_jsonb(m) ? 'functions_revision') then
+            alter table overdue_migrations add column functions_revision bigint, add column functions_checksums text[];
+        end if;
+    end $$";
+    sqlx::raw_sql(add_columns).execute(&mut *transaction).await?;
+    // A check of the bodies would lock tables, and would depend on the order of the files.
+    sqlx::raw_sql("set local check_function_bodies = off").execute(&mut *transaction).await?;
     for (_, functions) in FILES {
         sqlx::raw_sql(*functions).execute(&mut *transaction).await?;
     }
-    sqlx::query("select set_config('search_path', $1, true)").bind(path).execute(&mut *transaction).await?;
     sqlx::raw_sql("select overdue_find_tables()").execute(&mut *transaction).await?;
     let record = "update overdue_migrations
                   set functions_revision = $1, functions_checksums = functions_checksums || $2 where version = 1";
@@ -65,7 +64,7 @@ mod tests {
     use super::*;
 
     /// Checksum of each revision, beginning with the first.
-    const CHECKSUMS: [&str; REVISION as usize] = ["bc63e190b3bfbf28"];
+    const CHECKSUMS: [&str; REVISION as usize] = ["34ab504564c1389a"];
 
     #[test]
     fn a_change_of_the_functions_has_a_new_revision() {

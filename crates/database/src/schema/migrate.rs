@@ -4,7 +4,7 @@ use sqlx::migrate::MigrateError;
 use sqlx::{AssertSqlSafe, PgConnection};
 
 use super::check::{check, has_oldest_program};
-use super::migrations::{FILES, MIGRATOR, TABLE, move_migration_table, needed, oldest_program};
+use super::migrations::{FILES, MIGRATOR, TABLE, move_migration_table, oldest_program};
 use super::{SchemaError, functions};
 use crate::encoding::unfit_encoding;
 
@@ -51,7 +51,11 @@ pub async fn migrate(connection: &mut PgConnection) -> Result<i64, SchemaError> 
         match apply(connection, migration.version).await {
             // Each migration is recorded immediately, because an old process may start before the next one is complete.
             Ok(()) => record_oldest_programs(connection).await?,
-            Err(MigrateError::VersionMissing(_)) => return check(connection).await,
+            Err(MigrateError::VersionMissing(_)) => match check(connection).await {
+                // The `migrate` of a newer program has ended before its functions.
+                Err(SchemaError::OldFunctions) => break,
+                checked => return checked,
+            },
             Err(MigrateError::Execute(error)) => return Err(SchemaError::Database(error)),
             Err(MigrateError::ExecuteMigration(error, version)) => {
                 return Err(SchemaError::NotApplied { version, reason: reason(&error) });
@@ -67,8 +71,8 @@ pub async fn migrate(connection: &mut PgConnection) -> Result<i64, SchemaError> 
         tokio::time::sleep(LOCKED_RETRY_DELAY).await;
     }
     // The schema may have been renamed.
-    sqlx::raw_sql("select overdue_find_tables()").execute(connection).await?;
-    Ok(needed())
+    sqlx::raw_sql("select overdue_find_tables()").execute(&mut *connection).await?;
+    Ok(newest_migration(connection).await?)
 }
 
 /// Applies the missing migrations up to this one.

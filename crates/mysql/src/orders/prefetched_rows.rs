@@ -1,3 +1,7 @@
+//! Results of slow queries of the shop file, read before a close locks its orders so that the locks are short. A step
+//! is one change of a close, such as returning stock, and a scan is a step whose query for rows, such as the lines of
+//! the orders, cannot use an index.
+
 use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::time::{Duration, Instant};
@@ -83,6 +87,7 @@ async fn hashes(
 ) -> Result<HashMap<OrderId, u64>, ShopError> {
     let (id, table) = (&file.orders.id.text, &file.orders.table.text);
     let values = columns.padded_ids(ids);
+    // The line breaks end a comment that a text of the file may have at its end.
     let mut query = Query::new(&format!("select *, cast({id}\n as char)\n from {table}\n where {id}\n in ("));
     let rows = query.values(&values).text(")").raw_rows(connection).await?;
     let mut hashes = HashMap::with_capacity(rows.len());

@@ -1,5 +1,5 @@
 //! All environment variables of the program. The comment of a variable is also the help text of its flag. Its type and
-//! its default stand at the flag, and a test compares all messages and pages with this file.
+//! its default stand at the flag, and a test checks that messages and pages name only these variables.
 
 use std::fmt;
 
@@ -34,7 +34,7 @@ variables! {
     /// File with the URL of RabbitMQ.
     OVERDUE_AMQP_URL_FILE,
     /// File with certificates (PEM) of authorities that may sign the broker's certificate, in addition to those of the
-    /// system. `--ca-file` applies to all servers, so this setting is not listed.
+    /// system. `--ca-file` applies to all servers, so `--help` hides this setting.
     OVERDUE_AMQP_CA_FILE,
     /// Field that contains the order ID, if your services publish JSON objects of their own: a name (`orderId`) or a
     /// JSON pointer (`/data/orderId`); commas separate several.

@@ -1,3 +1,6 @@
+//! Published test vectors for the bodies of timeout messages (docs/vectors). The expected results are those of
+//! `read_body`, so that publishers in other languages can compare theirs.
+
 use broker::IdFields;
 use broker::wire::read_body;
 use data_encoding::BASE64;
@@ -16,6 +19,7 @@ const GZIP: &[u8] =
     b"\x1f\x8b\x08\x00\x00\x00\x00\x00\x00\x03\xb3\x30\x31\x32\x36\x34\x07\x00\x7b\xf3\xa5\x0f\x06\x00\x00\x00";
 
 pub(super) fn groups() -> Vec<Group> {
+    // Comment, body, content encoding, and the configured field with the ID. An empty text stands for none.
     let cases: [(&str, &[u8], &str, &str); 26] = [
         ("a bare ID", b"842317", "", ""),
         ("a bare ID with a line end", b"842317\r\n", "", ""),
@@ -73,5 +77,6 @@ fn test(comment: &str, body: &[u8], encoding: &str, field: &str) -> Test {
         }
         Err(error) => test["fault"] = json!(error.reason().code()),
     }
-    (comment.to_owned(), read.is_ok(), test)
+    let is_valid = read.is_ok();
+    (comment.to_owned(), is_valid, test)
 }

@@ -9,8 +9,8 @@ use trace::TraceParent;
 
 use super::RemoteStore;
 use crate::reconcile::settle_begun;
+use crate::replies::reply_to_close;
 use crate::shop::{LoadResult, Outcome, Settled};
-use crate::terms::reply_to_close;
 
 /// Maximum number of orders that are closed before their closes are recorded, if the shop does not remember them.
 const CLOSES_MAX: usize = 2048;

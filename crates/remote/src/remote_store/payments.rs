@@ -8,8 +8,8 @@ use time::OffsetDateTime;
 use trace::TraceParent;
 
 use super::RemoteStore;
+use crate::replies::{missing_reply, reply_to, reply_to_load};
 use crate::shop::{LoadResult, Outcome, Settled};
-use crate::terms::{missing_reply, reply_to, reply_to_load};
 
 type PaymentReplies = HashMap<OrderId, ItemReply<PaymentOutcome>>;
 

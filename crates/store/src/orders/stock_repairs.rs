@@ -22,6 +22,7 @@ pub async fn settle_reopened_stock(client: &Client) -> Result<(), StoreError> {
     // Checkouts that need the same stock wait for each call, so calls are short and leave time in between.
     const ORDERS_PER_CALL: i32 = 200;
     const PAUSE: Duration = Duration::from_millis(50);
+    // The name of the function has "revived" for these orders, although no late payment has revived them.
     while client.query_value::<i64>("select overdue_settle_revived($1)", &[&ORDERS_PER_CALL]).await?
         >= ORDERS_PER_CALL.into()
     {
@@ -36,7 +37,8 @@ pub async fn return_freed_stock(client: &Client) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Deletes the marks of ended orders without reserved stock after a day.
+/// Deletes the rows of `unreserved_orders` that are a day old and whose order has ended. That table lists orders without
+/// reserved stock, whose close must return none.
 pub async fn tidy_unreserved_orders(client: &Client) -> Result<(), StoreError> {
     let tidy = "delete from unreserved_orders where order_id in (
                     select u.order_id from unreserved_orders u

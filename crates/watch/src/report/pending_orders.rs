@@ -10,8 +10,8 @@ use crate::OrderReader;
 /// Orders that are pending in the shop now.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct PendingOrders {
-    /// Number of all, as the shop lists them. `None` if its service offers no list; the other numbers are then those of
-    /// the orders that the watch has seen.
+    /// Number of pending orders that the shop lists. `None` if its service offers no list; the other numbers are then
+    /// those of the orders that the watch has seen.
     pub in_shop: Option<u64>,
     /// Number of those that the watch has seen.
     pub seen: u64,
@@ -20,9 +20,10 @@ pub struct PendingOrders {
     pub with_timeout: u64,
     /// Number of those that the watch has not seen although they have been overdue for minutes.
     pub missed: u64,
-    /// Number of those that would close at once after a switch, because they were due within the last hour.
+    /// Number of those that would close at once if Overdue switched from watching to closing now, because they were
+    /// due within the last hour.
     pub close_at_once: u64,
-    /// Number of older ones, which would wait for `overdue order close-old`.
+    /// Number of those that were due earlier, and would be held: they would wait for `overdue order close-old`.
     pub held: u64,
 }
 
@@ -46,11 +47,12 @@ pub(super) async fn count(reader: &OrderReader) -> Result<PendingOrders, StoreEr
         let ids: Vec<&OrderId> = part.iter().map(|order| &order.id).collect();
         let seen: HashMap<String, bool> = store::watched_among(reader.client(), &ids).await?.into_iter().collect();
         for order in part {
-            let (has_timeout, deadline) = (seen.get(order.id.as_str()), order.deadline);
+            let (id, deadline) = (order.id.as_str(), order.deadline);
+            let (is_seen, has_timeout) = (seen.contains_key(id), seen.get(id) == Some(&true));
             let is_old = deadline.instant() < now - CATCH_UP;
-            counts.seen += u64::from(has_timeout.is_some());
-            counts.with_timeout += u64::from(has_timeout == Some(&true));
-            counts.missed += u64::from(has_timeout.is_none() && deadline.is_past(now - SEEN_WITHIN));
+            counts.seen += u64::from(is_seen);
+            counts.with_timeout += u64::from(has_timeout);
+            counts.missed += u64::from(!is_seen && deadline.is_past(now - SEEN_WITHIN));
             counts.close_at_once += u64::from(deadline.is_past(now) && !is_old);
             counts.held += u64::from(is_old);
         }

@@ -176,16 +176,24 @@ impl<I: Clone + Eq + Hash + Send + Sync + 'static> FailureHistory<I> {
         self.state().failed_since.len() >= STORE_FAULT_ORDERS
     }
 
+    /// Records orders that have failed while no other order of their batch succeeded. It precedes [`Self::judge`] for
+    /// all of them, so that the first is not blamed for an outage that the last ones show.
+    pub(crate) fn record_failing<'a>(&self, ids: impl Iterator<Item = &'a I>) {
+        let failed = &mut self.state().failed_since;
+        for id in ids {
+            if failed.len() < STORE_FAULT_ORDERS {
+                failed.insert(id.clone());
+            }
+        }
+    }
+
     /// Decides who is at fault for a failed call about this order. `is_refusal` is false if the order store was only
     /// slow or busy, which an outage explains however often it happens.
     pub(crate) fn judge(&self, id: &I, start: CallStart, is_refusal: bool) -> Fault {
         let OrderFailures { successes, count } = self.record_failure(id);
         let is_repeated = count >= ORDER_FAULT_FAILURES;
         let others_succeeded = start.after_successes || start.successes > successes;
-        let mut state = self.state();
-        if !start.after_successes && state.failed_since.len() < STORE_FAULT_ORDERS {
-            state.failed_since.insert(id.clone());
-        }
+        let state = self.state();
         let all_fail = state.failed_since.len() >= STORE_FAULT_ORDERS;
         let fails_alone = is_refusal && is_repeated && !all_fail && start.successes == state.successes;
         if others_succeeded || fails_alone {
@@ -229,6 +237,9 @@ mod tests {
     }
 
     fn judge_call(history: &FailureHistory, start: CallStart, ids: &[OrderId]) -> Vec<Fault> {
+        if !start.after_successes {
+            history.record_failing(ids.iter());
+        }
         ids.iter().map(|id| history.judge(id, start, true)).collect()
     }
 
@@ -255,8 +266,7 @@ mod tests {
     fn the_store_is_at_fault_while_every_order_fails() {
         let history: FailureHistory = FailureHistory::default();
         let many = ids("o", 20);
-        assert!(!judge(&history, &many, false).contains(&Fault::Order));
-        for _ in 0..ORDER_FAULT_FAILURES {
+        for _ in 0..=ORDER_FAULT_FAILURES {
             assert_eq!(judge(&history, &many, false), [LATER; 20], "still");
         }
         history.record_success();

@@ -23,6 +23,13 @@ pub(crate) struct FailureIsolator<'a, I> {
     problem: &'static str,
 }
 
+/// Item that has failed in a call of its own before any other item of its batch succeeded.
+struct Suspect<'a, T> {
+    item: &'a T,
+    start: CallStart,
+    error: StoreError,
+}
+
 type CallResult<R, I> = Result<Reply<R, I>, StoreError>;
 
 /// Number of parts into which a failed part is split. Four takes as many calls as two would, but half the rounds.
@@ -81,55 +88,67 @@ impl<'a, I: Clone + Eq + Hash + Display + Send + Sync + 'static> FailureIsolator
         delays: &mut Delays,
         call: &impl Fn(&'b [T]) -> BoxFuture<'b, CallResult<R, I>>,
     ) -> Result<Option<StoreError>, Interrupted> {
-        // Suspects are single items that failed before any other succeeded.
-        let (mut open, mut suspects) = (VecDeque::from([batch]), Vec::new());
+        let (mut open, mut suspects) = (VecDeque::from([batch]), Vec::<Suspect<'b, T>>::new());
         let (mut failed_calls, mut has_successes) = (0, false);
         while let Some(part) = open.pop_front() {
             let start = self.history.start_call(has_successes);
             let busy_retries = if failed_calls == 0 { BUSY_RETRIES } else { 0 };
-            let error = match self.call_part(part, busy_retries, delays, call).await? {
-                Ok(reply) => {
+            let result = self.call_part(part, busy_retries, delays, call).await?;
+            failed_calls += usize::from(result.is_err());
+            match (result, part) {
+                (Ok(reply), _) => {
                     if self.record_successes(&reply) {
                         has_successes = true;
                         // The cause of their failures may have been a passing one that affected every item.
-                        open.extend(suspects.drain(..));
+                        open.extend(suspects.drain(..).map(|suspect| std::slice::from_ref(suspect.item)));
                     }
                     add_reply(replies, reply, part.iter().map(id_of));
-                    continue;
                 }
-                Err(error) => error,
-            };
-            failed_calls += 1;
-            if failed_calls == 1
-                && let Err(outage) = self.server.ready().await
-            {
-                return Ok(Some(outage));
+                (Err(error), [item]) if has_successes => {
+                    replies.items.insert(id_of(item).clone(), self.reply_to_failure(id_of(item), start, &error));
+                }
+                (Err(error), [item]) => suspects.push(Suspect { item, start, error }),
+                (Err(_), _) if self.retry_until.has_expired() => return Err(Interrupted),
+                (Err(_), _) => {
+                    open.extend(part.chunks(part.len().div_ceil(SPLIT)));
+                    if failed_calls == SAMPLE_AFTER_FAILURES && !has_successes {
+                        open = first_items_first(open);
+                    }
+                }
             }
-            let [item] = part else {
-                if self.retry_until.has_expired() {
-                    return Err(Interrupted);
+            if suspects.len() >= STORE_FAULT_ORDERS || (open.is_empty() && !suspects.is_empty()) {
+                if let Err(outage) = self.server.ready().await {
+                    return Ok(Some(outage));
                 }
-                open.extend(part.chunks(part.len().div_ceil(SPLIT)));
-                if failed_calls == SAMPLE_AFTER_FAILURES && !has_successes {
-                    open = first_items_first(open);
+                match self.judge_suspects(std::mem::take(&mut suspects), id_of, replies) {
+                    Some(error @ StoreError::Refused(_)) => {
+                        self.hold_back(open.drain(..).flatten().map(id_of), replies, &error);
+                    }
+                    Some(outage) => return Ok(Some(outage)),
+                    None => {}
                 }
-                continue;
-            };
-            let reply = self.reply_to_failure(id_of(item), start, &error);
-            if matches!(reply, ItemReply::Later(_)) {
-                suspects.push(part);
-            }
-            replies.items.insert(id_of(item).clone(), reply);
-            let has_tried_enough = suspects.len() >= STORE_FAULT_ORDERS || (open.is_empty() && !suspects.is_empty());
-            if has_tried_enough && self.history.is_every_order_failing() {
-                if !matches!(error, StoreError::Refused(_)) {
-                    return Ok(Some(error));
-                }
-                self.hold_back(suspects.into_iter().chain(open).flatten().map(id_of), replies, &error);
-                break;
             }
         }
         Ok(None)
+    }
+
+    /// Adds the replies for suspects. If every order fails, returns one of their errors: a refusal, if there is one.
+    fn judge_suspects<T, R>(
+        &self,
+        suspects: Vec<Suspect<'_, T>>,
+        id_of: fn(&T) -> &I,
+        replies: &mut Reply<R, I>,
+    ) -> Option<StoreError> {
+        self.history.record_failing(suspects.iter().map(|suspect| id_of(suspect.item)));
+        let mut outage = None;
+        for Suspect { item, start, error } in suspects {
+            let reply = self.reply_to_failure(id_of(item), start, &error);
+            if matches!(reply, ItemReply::Later(_)) && !matches!(outage, Some(StoreError::Refused(_))) {
+                outage = Some(error);
+            }
+            replies.items.insert(id_of(item).clone(), reply);
+        }
+        outage.filter(|_| self.history.is_every_order_failing())
     }
 
     /// Makes one call, and repeats it while the order store is unavailable, or a few times while it is busy.
@@ -196,9 +215,8 @@ impl<'a, I: Clone + Eq + Hash + Display + Send + Sync + 'static> FailureIsolator
     /// Delays these orders without further calls, because every order fails.
     fn hold_back<'b, R>(&self, ids: impl Iterator<Item = &'b I>, replies: &mut Reply<R, I>, error: &StoreError) {
         for id in ids {
-            if replies.items.insert(id.clone(), ItemReply::Later(STORE_FAULT_DELAY)).is_none() {
-                self.history.record_failure(id);
-            }
+            self.history.record_failure(id);
+            replies.items.insert(id.clone(), ItemReply::Later(STORE_FAULT_DELAY));
         }
         let count = replies.items.len();
         tracing::error!(%error, count, "every order or timer fails; none is parked, and all are retried");

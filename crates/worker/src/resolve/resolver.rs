@@ -196,6 +196,9 @@ impl Resolver {
     fn give_up(&self, progress: &mut OrderProgress<'_>) {
         let now = progress.batch.settled.time.now();
         let (history, detail) = (&self.store.writes, format!("{ROUNDS_MAX} attempts to close it changed nothing"));
+        if !progress.start.after_successes {
+            history.record_failing(progress.batch.open.iter());
+        }
         for id in std::mem::take(&mut progress.batch.open) {
             let outcome = match history.judge(&id, progress.start, true) {
                 Fault::Order => Outcome::Parked { reason: ParkReason::NotClosed, detail: detail.clone() },

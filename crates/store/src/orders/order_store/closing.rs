@@ -74,7 +74,7 @@ pub struct Actor {
     pub name: String,
     /// Reason for closing orders, such as `payment timeout`.
     pub reason: String,
-    /// Person who requested the change, if any.
+    /// Operator who requested the change, if any.
     pub operator: Option<Operator>,
 }
 

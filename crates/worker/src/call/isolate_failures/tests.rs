@@ -255,13 +255,36 @@ async fn no_order_is_refused_while_the_readiness_check_fails() {
 }
 
 #[tokio::test]
-async fn a_batch_is_not_split_while_the_readiness_check_fails() {
+async fn good_orders_close_although_the_readiness_check_fails() {
     let (store, shared, closings) = store_with(64);
     store.state().poison = vec![id("o-0")];
-    store.state().unready = Some(StoreError::Misconfigured("permission denied for table orders".to_owned()));
-    let short = context().retry_until.within(Duration::from_secs(1));
-    assert!(try_to_close(&shared, &closings, &short).await.is_err());
-    assert!(store.state().changes.iter().all(|size| *size == 64));
+    store.state().unready = Some(StoreError::Misconfigured("permission denied for table refunds".to_owned()));
+    let short = context().retry_until.within(Duration::from_secs(60));
+    let items = try_to_close(&shared, &closings, &short).await.unwrap().items;
+    assert_eq!(items.values().filter(|item| matches!(item, ItemReply::Done(_))).count(), 63);
+}
+
+#[tokio::test]
+async fn an_order_that_failed_before_is_not_blamed_while_its_whole_batch_fails() {
+    let (store, shared, closings) = store_with(20);
+    store.state().poison = closings.iter().map(|closing| closing.id.clone()).collect();
+    for _ in 0..2 {
+        close(&shared, &closings[..1]).await;
+    }
+    let items = close(&shared, &closings).await;
+    assert!(items.values().all(|item| matches!(item, ItemReply::Later(_))), "{items:?}");
+}
+
+#[tokio::test]
+async fn an_order_that_failed_before_is_tried_again_when_its_batch_begins_to_succeed() {
+    let (store, shared, closings) = store_with(3);
+    let refusal = || StoreError::Refused("not today".to_owned());
+    store.state().errors.push_back(refusal());
+    close(&shared, &closings[..1]).await;
+    close(&shared, &closings[2..]).await;
+    store.state().errors.extend([refusal(), refusal()]);
+    let items = close(&shared, &closings[..2]).await;
+    assert!(items.values().all(|item| matches!(item, ItemReply::Done(_))), "{items:?}");
 }
 
 #[tokio::test]

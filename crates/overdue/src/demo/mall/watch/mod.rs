@@ -1,4 +1,4 @@
-//! The shop with a cron job of its own, beside an Overdue that only watches.
+//! Scenario of `overdue demo --watch`: the shop closes orders with a cron job of its own, and Overdue only watches.
 
 mod verification;
 
@@ -66,6 +66,7 @@ pub(super) async fn play(shop: MallShop, arrivals: Arrivals, deployment: Deploym
 
 impl DemoShop for ShopWithJob {
     async fn place_order(&self, number: u32) -> Result<Visit, Failure> {
+        // In this scenario, two groups of customers pay slowly instead, so that the report has differences to show.
         if !matches!(behaviour(number), Behaviour::CancelAndPayAtGateway | Behaviour::PayTwice) {
             return self.shop.place_order(number).await;
         }
@@ -80,6 +81,7 @@ impl DemoShop for ShopWithJob {
     }
 
     async fn counts(&self) -> Result<Counts, Failure> {
+        // The shop stores the closes of its job as cancellations.
         let (counts, closed) = (self.shop.counts().await?, self.closed_by_job.lock().await.len());
         let closed = i64::try_from(closed).unwrap_or(i64::MAX).min(counts.cancelled);
         Ok(Counts { closed, cancelled: counts.cancelled - closed, ..counts })

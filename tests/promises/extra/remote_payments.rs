@@ -6,8 +6,8 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 use worker::{NotificationError, NotificationOutcome};
 
-use crate::elsewhere::id;
-use crate::elsewhere_payments::{notifications, trade, with_gateway};
+use crate::remote_orders::id;
+use crate::remote_payments::{notifications, trade, with_gateway};
 
 /// The gateway tells of a payment while nothing is known here of the order.
 #[tokio::test(flavor = "multi_thread")]

@@ -11,7 +11,7 @@ use tests::{Fault, ShopOrder, ShopService, World, eventually, gateways, impatien
 use time::OffsetDateTime;
 use worker::{NotificationError, NotificationOutcome, Notifications, SharedStore};
 
-use crate::elsewhere::{Scene, as_described, id, load, store, sweeping};
+use crate::remote_orders::{Scene, as_described, id, load, store, sweeping};
 
 pub(crate) async fn with_gateway() -> (Scene, Simulator) {
     let simulator = simulator().await;

@@ -1,4 +1,5 @@
-//! Conversions between the types of this crate and those of the order store.
+//! Translates what the shop has reported about an order into the replies of an order store. A faulty response counts as
+//! `Locked`, so that the order is retried and finally parked. `Changed` makes the worker load the order again.
 
 use std::time::Duration;
 
@@ -14,13 +15,15 @@ pub(crate) const UNANSWERED: Duration = Duration::from_secs(1);
 /// number of attempts.
 pub(crate) const LATER: Duration = Duration::from_secs(15);
 
+/// Returns Overdue's copy of an order.
 pub(crate) fn remote_order(id: &OrderId, facts: &ReportedOrder) -> RemoteOrder {
     let ReportedOrder { status, deadline, created_at, .. } = *facts;
     let (amount, payments) = (facts.amount.clone(), facts.payments.clone());
     RemoteOrder { id: id.clone(), status, deadline, amount, created_at, payments }
 }
 
-pub(crate) fn closing(id: &OrderId, facts: &ReportedOrder) -> CloseRequest {
+/// Returns the request that records the close of an order as the shop has reported it.
+pub(crate) fn close_request(id: &OrderId, facts: &ReportedOrder) -> CloseRequest {
     let (deadline, revision) = (facts.deadline, Some(facts.revision.clone()));
     CloseRequest { id: id.clone(), deadline, revision, payments: Vec::new(), recheck: None }
 }
@@ -39,7 +42,7 @@ pub fn reply_to_load<T>(verdict: Option<Result<LoadResult, NoVerdict>>) -> ItemR
     }
 }
 
-/// Returns the reply for a result that is neither `done` nor about a payment.
+/// Returns the reply for a result that the caller has not handled. An unexpected success counts as a change.
 pub(crate) fn reply_to<T>(verdict: &Result<Outcome, NoVerdict>) -> ItemReply<T> {
     match verdict {
         Err(why) => no_verdict(why),

@@ -9,7 +9,7 @@ use store::{Actor, ItemReply, OrderStore, PageRequest, StoreError};
 use tests::{Fault, ShopService, World, eventually};
 use worker::Gateways;
 
-use crate::elsewhere::{Scene, id, load, store, sweeping};
+use crate::remote_orders::{Scene, id, load, store, sweeping};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_the_service_does_not_say_closes_nothing_and_is_asked_again() {
