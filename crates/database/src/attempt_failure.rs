@@ -3,7 +3,8 @@ use std::time::Duration;
 use crate::hidden_rows::HiddenRows;
 use crate::session::Target;
 
-/// Reason why an attempt failed.
+/// Reason why an attempt to connect to one server failed. `Connector` decides by it what to try next, and which error
+/// to return.
 #[derive(Debug)]
 pub(crate) struct AttemptFailure {
     /// True if the server responded and refused the connection, because of TLS or of its access rules (SQLSTATE 28000).

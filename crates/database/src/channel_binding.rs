@@ -107,6 +107,7 @@ async fn confirm_login(driver: &mut UnixStream, version: &str) -> io::Result<()>
     tokio::io::copy(&mut startup, &mut tokio::io::sink()).await?;
     let mut answer = Vec::new();
     let parameter = [b"server_version\0", version.as_bytes(), b"\0"].concat();
+    // The messages are `AuthenticationOk`, `ParameterStatus`, and `ReadyForQuery` with the status idle.
     for (kind, body) in [(b'R', &[0; 4][..]), (b'S', &parameter), (b'Z', b"I")] {
         answer.push(kind);
         answer.extend_from_slice(&u32::try_from(body.len() + 4).unwrap_or(u32::MAX).to_be_bytes());

@@ -1,3 +1,6 @@
+//! Connections as both pools keep them. A check queries whether the server has switched between read-write and
+//! read-only, and whether the policies of row security have changed (`row_security.rs`).
+
 use std::ops::{Deref, DerefMut};
 use std::time::{Duration, Instant};
 

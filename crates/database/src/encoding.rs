@@ -1,7 +1,9 @@
+//! Check that the database uses UTF-8, which runs before migrations and with the check of the schema.
+
 use sqlx::PgConnection;
 
-/// Newest migration that a database without UTF-8 may lack. Those that have it already, for example in EUC_CN, work
-/// for IDs and texts of their encoding.
+/// Schema version from which the encoding is not checked. A database in another encoding, such as EUC_CN, is accepted
+/// if it has this migration already. It works for IDs and texts of its encoding.
 const NEEDS_UTF8: i64 = 8;
 
 /// Database whose encoding is not UTF-8.
@@ -9,7 +11,7 @@ const NEEDS_UTF8: i64 = 8;
 pub struct OtherEncoding {
     /// Name of the encoding.
     pub encoding: String,
-    /// Quoted name for a new database.
+    /// Quoted name that the error suggests for a new database in UTF-8.
     pub new_database: String,
 }
 

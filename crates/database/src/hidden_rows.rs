@@ -1,3 +1,6 @@
+//! The error for tables whose row security hides rows from a database user, with the SQL that repairs it.
+//! `row_security.rs` finds these tables.
+
 /// Tables that hide rows from a user.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HiddenRows {
@@ -5,7 +8,7 @@ pub struct HiddenRows {
     pub user: String,
     /// Names of the tables, with their schemas.
     pub tables: Vec<String>,
-    /// Statements that end it, one per table.
+    /// Statements that turn row security off for the user, one per table.
     pub repairs: Vec<String>,
 }
 
@@ -13,7 +16,7 @@ pub struct HiddenRows {
 const NAMED_MAX: usize = 3;
 
 impl HiddenRows {
-    /// Reads an answer whose rows are sorted by user.
+    /// Reads the rows of `row_security.sql`, which have user, table and repair, and are sorted by user.
     pub(crate) fn by_user(rows: &[Vec<Option<String>>]) -> Vec<Self> {
         let mut found: Vec<Self> = Vec::new();
         for row in rows {

@@ -1,3 +1,5 @@
+//! Hosts of a database URL, which may name several servers, as in libpq.
+
 use std::path::PathBuf;
 
 use secrecy::SecretString;

@@ -1,6 +1,7 @@
--- Users for whom row security applies to tables that Overdue's statements read or write. Each row has a table of which it may hide rows from
--- the user, with the statement that ends it, or none if policies show the user all rows: if their expressions are the constant `true`. A row
--- without a user stands for triggers of the shop, whose tables may have policies.
+-- Returns the users for whom row security applies to tables that Overdue's statements read or write, with the columns user, table and
+-- repair. There is a row per table that may hide rows from the user. Table and repair are null if policies show the user all rows, which
+-- means that their expressions are the constant `true`. A row without a user stands for triggers of the shop, whose tables may have
+-- policies.
 --
 -- The program puts `with recursive named (name) as (…),` before this, with the names of the tables.
 tables as (

@@ -1,4 +1,5 @@
-//! Compares the sessions of both drivers: they must reach the same server as the same user, and see the same there.
+//! Comparison of the sessions of both drivers, for `overdue doctor`: they must reach the same server as the same user,
+//! and see the same there.
 
 use std::time::Duration;
 

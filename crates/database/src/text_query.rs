@@ -1,3 +1,5 @@
+//! Queries that work with both drivers, so that the setup and the checks of a connection are written once.
+
 use crate::attempt_failure::AttemptFailure;
 
 /// Values of a row as texts.

@@ -1,3 +1,6 @@
+//! Counts of the rows that wait in the outbox, for the metrics and `overdue doctor`. A row without `event` is a
+//! timeout.
+
 use std::collections::BTreeMap;
 
 use sqlx::PgConnection;

@@ -187,6 +187,7 @@ pub(crate) async fn claim_oversized_events(
     connection: &mut PgConnection,
     lease: Duration,
 ) -> Result<Vec<UnsendableRow>, sqlx::Error> {
+    // `pg_column_size` is the compressed size, which is cheap to read. Only data above 8192 bytes is measured as text.
     let rows: Vec<(i64, i64)> = sqlx::query_as(
         "update outbox set claimed_until = clock_timestamp() + $2 * interval '1 millisecond'
          where ctid = any(array(
@@ -253,8 +254,8 @@ pub(crate) async fn newest_timeout(connection: &mut PgConnection) -> Result<i64,
     sqlx::query_scalar("select coalesce(max(id), 0) from outbox where event is null").fetch_one(connection).await
 }
 
-/// Records for the watch that the orders of these timeouts have a message. For an overdue order the worker does that,
-/// because it can tell a timeout from the row that the end of the order causes.
+/// Records for the watch that the orders of these timeouts have a message. Orders that the watch has seen overdue are
+/// left to the worker, because their row may be the one that the end of an order adds.
 pub(crate) async fn record_watched(connection: &mut PgConnection, rows: &[i64]) -> Result<(), sqlx::Error> {
     if !rows.is_empty() {
         let record = "insert into watched_orders as w (order_id, has_timeout, next_read_at)

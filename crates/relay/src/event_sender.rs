@@ -42,8 +42,8 @@ enum Group {
 /// Messages with their places in the batch.
 type Messages = Vec<(usize, OutgoingMessage)>;
 
-/// Result of a message. If a queue did not confirm it, the second value is true if all queues that respond certainly
-/// receive it.
+/// Result of a message, and `is_routed`: true if the queues that respond certainly receive the message, even if another
+/// queue did not confirm it.
 pub(crate) type SentMessage = (Result<(), PublishError>, bool);
 
 /// Maximum number of events with a channel of their own that are sent together. These channels stay open for a minute.

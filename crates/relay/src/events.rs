@@ -16,7 +16,7 @@ use crate::trail::TrailEntry;
 /// consumer would have to support lists.
 const BATCH: &str = "batch";
 
-/// Event in such a list, as `announce_events.sql` writes it.
+/// Event in such a list, as the store's `close_orders.sql`, `record_payments.sql` and `fire.sql` write it.
 #[derive(Deserialize)]
 struct BatchEntry<'a> {
     #[serde(borrow)]

@@ -1,6 +1,6 @@
 //! The relay sends timeouts and events from the outbox to RabbitMQ and deletes the rows that the broker has confirmed.
-//! [`Relay`] runs a forwarder for timeouts and one for events. `forwarder.rs` shows the steps of a pass, `outbox.rs`
-//! the choice of the rows.
+//! `Relay` runs three loops, the forwarders: for timeouts, for events, and for events that a queue has refused.
+//! `forwarder.rs` shows the steps of a pass, `outbox.rs` the choice of the rows.
 
 mod backlog;
 mod claim;

@@ -1,3 +1,6 @@
+//! Position in the outbox for the relay's scans. A scan is one query for rows to claim, by ascending ID. A full scan
+//! begins at the first row.
+
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 

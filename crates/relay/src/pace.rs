@@ -4,7 +4,7 @@ use retry::{Delays, Policy};
 
 use crate::outbox::BatchSize;
 
-/// Waiting time between two scans of the outbox. The relay polls instead of using `NOTIFY`, because a notification
+/// Wait between two queries of the outbox (scans). The relay polls instead of using `NOTIFY`, because a notification
 /// takes a lock at commit that all commits of the PostgreSQL cluster share, and every transaction that arms an order
 /// would pay for it. Logical replication would fill the disk with WAL while no relay runs.
 #[derive(Debug)]

@@ -1,3 +1,6 @@
+//! Messages that a forwarder has made of outbox rows, and the sorting of these rows by the broker's confirms: deleted,
+//! sent again now, or sent again later. The trail is the history of orders for operators (`trail.rs`).
+
 use std::collections::BTreeMap;
 
 use broker::{OutgoingMessage, PublishError};
@@ -16,7 +19,8 @@ pub(crate) struct Publication {
     pub(crate) probe: Option<Probe>,
 }
 
-/// Place of an event in its row, from 0, and the number of events in the row.
+/// A single event that is sent to test whether a queue accepts events again: its place in its row, from 0, and the
+/// number of events in the row.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Probe {
     place: usize,

@@ -6,8 +6,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::refused_events::RefusedEvents;
 
-/// Finds out from RabbitMQ's management API whether the queues of refused events are still full or without nodes. No
-/// event needs to be sent meanwhile to find that out, which would cost the other queues a copy of it.
+/// Polls RabbitMQ's management API to learn whether the queues that refused events are still full or without nodes.
+/// This replaces test events, each of which would reach the healthy queues as a duplicate.
 pub(crate) struct QueueWatch {
     pub(crate) management: Arc<Management>,
     pub(crate) vhost: String,
@@ -35,7 +35,7 @@ impl QueueWatch {
         }
         let faults = match broker::event_queue_faults(&self.management, &self.vhost).await {
             Ok(faults) => faults,
-            // Events are then sent now and then to find out.
+            // The relay then relies on its test events (`refused_types.rs`).
             Err(error) => return tracing::debug!(%error, "the queues of refused events cannot be watched"),
         };
         for event_type in event_types {

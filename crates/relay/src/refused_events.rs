@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 use crate::publication::Publication;
 use crate::refused_types::RefusedTypes;
 
-/// Events that a queue does not accept. The two forwarders of events share them: one sends the events of all other
-/// types, which therefore do not wait for such a queue.
+/// State that the two forwarders of events share. The first hands new events over to the second if a queue refuses
+/// their type at present, so that events of other types do not wait for that queue.
 #[derive(Clone, Default)]
 pub(crate) struct RefusedEvents(Arc<Mutex<State>>);
 

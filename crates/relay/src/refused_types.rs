@@ -15,7 +15,7 @@ pub(crate) struct RefusedTypes(BTreeMap<String, RefusedType>);
 struct RefusedType {
     /// True until an event was accepted.
     is_refused: bool,
-    /// Number of refusals, one after another. Of several between two attempts, one counts.
+    /// Number of consecutive refusals. Several refusals between two attempts count as one.
     refusals: u32,
     /// True from an attempt until its result.
     is_tried: bool,
@@ -46,7 +46,7 @@ pub(crate) struct Attempt {
 /// Delays between attempts while events are refused. Each attempt costs the healthy queues a copy of one event.
 const PROBES: Policy = Policy { initial: Duration::from_secs(10), max: Duration::from_mins(5) };
 
-/// Time between attempts while a queue of the events is known to accept none. They only guard against old figures.
+/// Time between attempts while the management API shows that a queue accepts no events, in case its figures are stale.
 const BLOCKED_INTERVAL: Duration = Duration::from_hours(1);
 
 /// Maximum number of events of an attempt.

@@ -1,4 +1,4 @@
-/// Kind of the rows that a forwarder sends.
+/// Kind of outbox rows. A relay runs one forwarder, which is a loop that claims and publishes rows, per kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum RowKind {
     Timeouts,

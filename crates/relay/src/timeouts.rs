@@ -41,8 +41,8 @@ pub(crate) fn publications(
     publications
 }
 
-/// Returns the message for a group. Messages that the worker holds arrive before the first order of the group is due;
-/// the others arrive after the last one is.
+/// Returns the message for a group. If the worker keeps messages of this kind until they are due (`is_held`), the
+/// message arrives before the group's first deadline. Otherwise it arrives after the last.
 fn message(
     group: &[ClaimedTimeout],
     kind: TimeoutKind,

@@ -1,4 +1,5 @@
-//! Mode of a deployment, which either watches or closes, and the switch between the two.
+//! Mode of a deployment, which either watches or closes. A switch is a change between the two. At the switch to
+//! closing, orders that have been overdue for over an hour are held: they stay pending until `overdue order close-old`.
 
 use std::time::Duration;
 
@@ -30,7 +31,7 @@ pub struct WatchPeriod {
     pub ended_at: Option<OffsetDateTime>,
     /// Number of pending orders that were due within [`CATCH_UP`] before the switch to closing.
     pub closed_at_once: Option<i64>,
-    /// Number of older ones, which were held.
+    /// Number of pending orders that were due earlier, and were therefore held.
     pub held: Option<i64>,
     /// True if Overdue had settled no order when the watch began.
     #[serde(skip)]
@@ -96,7 +97,7 @@ pub async fn switch_mode(client: &Client, mode: Mode, silent_after: Duration) ->
     DatabaseClock::default().query(client).await?;
     let (watches, silent_s) = (mode == Mode::Watching, silent_after.as_secs_f64());
     let switch = "select overdue_switch_mode($1, $2 * interval '1 second')";
-    // The first watch adds its triggers first, each in a transaction of its own.
+    // Null means that the function has added one trigger of the watch's guard, and must be called again.
     loop {
         let row = client.long_transaction(async |client| client.query_one(switch, &[&watches, &silent_s]).await);
         if let Some(is_switched) = row.await?.try_get(0)? {

@@ -1,5 +1,5 @@
-//! Services outside that a database uses: webhook endpoints, and the shop's order service. A copy of the database, as for
-//! tests, must not call them, because it has the orders of the other one's customers.
+//! Registration of the external services that a database uses: webhook endpoints, and the shop's order service. A copy
+//! of the database, as for tests, must not call them, because it has the orders of the original's customers.
 
 use data_encoding::HEXLOWER;
 use database::Client;

@@ -1,3 +1,6 @@
+//! Stopped webhook endpoints, which are the rows of `webhook_endpoints`. An operator stops an endpoint, or the role
+//! `webhooks` does if the endpoint answers 410.
+
 use database::Client;
 use postgres_from_row::FromRow;
 use serde::Serialize;

@@ -1,4 +1,6 @@
-//! Places of Overdue's tables on a server, as numbers that a copy of the database does not share.
+//! Identity of Overdue's database, by which a copy of it detects that it is one. A place consists of the IDs of server,
+//! database and schema, which a copy does not share. Its mark is these IDs as a text, which is stored as the owner of
+//! gateway accounts and services.
 
 use database::{CallError, Client};
 use postgres_from_row::FromRow;

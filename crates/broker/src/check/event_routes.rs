@@ -1,3 +1,6 @@
+//! The queues behind each type of event. The relay uses them to send events to each queue directly while one queue does
+//! not respond.
+
 use std::collections::BTreeSet;
 
 use super::management_state::BindingState;

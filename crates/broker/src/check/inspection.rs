@@ -1,3 +1,6 @@
+//! AMQP requests that the checks of this folder share: whether an exchange or queue exists, and whether the user may
+//! publish.
+
 use std::collections::HashSet;
 
 use lapin::options::{BasicPublishOptions, ExchangeDeclareOptions, QueueDeclareOptions};

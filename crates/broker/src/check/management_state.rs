@@ -17,9 +17,8 @@ pub struct QueueState {
     pub(crate) message_bytes_ready: u64,
     /// Number of messages that were delivered and not acknowledged.
     pub messages_unacknowledged: u64,
-    /// Number of messages that the queue keeps until a time of their own. RabbitMQ 4.3 and later have it, for retries,
-    /// and
-    /// 4.4 and later also for the header `x-opt-delivery-time`.
+    /// Number of messages that the queue delays until a time of their own: for retries in RabbitMQ 4.3 and later, and
+    /// for the header `x-opt-delivery-time` in 4.4 and later.
     pub(crate) messages_delayed: u64,
     /// Number of consumers.
     pub consumers: u64,

@@ -1,3 +1,5 @@
+//! RabbitMQ users for Overdue's roles and for the shop's publishers, which `overdue topology` prints as definitions.
+
 use order::TimeoutKind;
 use serde_json::{Value, json};
 

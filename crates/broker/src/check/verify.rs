@@ -1,3 +1,6 @@
+//! `overdue topology verify`, which is also a part of `overdue doctor`: compares a live broker with the topology, and
+//! lists the commands that repair it.
+
 use finding::Finding;
 use lapin::Channel;
 

@@ -8,7 +8,8 @@ use super::amqp_url::AmqpUrl;
 use super::tls::Tls;
 use crate::BrokerError;
 
-/// The addresses of the nodes, and the login.
+/// Nodes, login and certificates with which `Broker` connects. It is replaced if the URL's file or a certificate
+/// changes.
 pub(crate) struct Access {
     /// The URL with one of the nodes.
     pub(crate) uri: AMQPUri,

@@ -113,6 +113,7 @@ impl BrokerError {
             Self::Topology(text) => text.contains("due to timeout") || text.contains("is down or inaccessible"),
             // The virtual host is down, the broker stops, or the connection broke while it was opened or used.
             Self::Protocol(text) => {
+                // `invalid c` is the start of lapin's errors `invalid channel …` and `invalid connection state`.
                 let outages = ["INTERNAL_ERROR", "CONNECTION_FORCED", "no heartbeat", "invalid c"];
                 outages.iter().any(|outage| text.starts_with(outage))
             }

@@ -39,6 +39,7 @@ pub(crate) struct FrameGuard {
 /// Size of a frame's type, channel and length, which precede its payload.
 const FRAME_HEADER: usize = 7;
 const FRAME_END: u8 = 0xce;
+/// Types of the frames that the guard reads: a method, and the properties of a message.
 const METHOD: u8 = 1;
 const HEADER: u8 = 2;
 
@@ -195,6 +196,7 @@ impl FrameGuard {
         replaced.extend_from_slice(&(FLAG_HEADERS | FLAG_DELIVERY_MODE).to_be_bytes());
         replaced.extend_from_slice(&length(&table));
         replaced.extend_from_slice(&table);
+        // Delivery mode 2 is persistent.
         replaced.push(2);
         Some(replaced)
     }

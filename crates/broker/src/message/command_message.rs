@@ -1,3 +1,6 @@
+//! Messages that services publish to `overdue.commands` to arm and cancel timers. Workers read them, and park or
+//! requeue single commands.
+
 use std::borrow::Cow;
 
 use lapin::BasicProperties;

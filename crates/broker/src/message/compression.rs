@@ -1,3 +1,6 @@
+//! Decompression of message bodies, because a shop's framework, such as Spring or Celery, may compress what it
+//! publishes.
+
 use std::borrow::Cow;
 use std::io::Read;
 

@@ -29,7 +29,7 @@ impl OutgoingMessage {
         Self::to_lanes(routing_key(hop, kind, shard), wire::encode(ids), "application/json").expiring(hop)
     }
 
-    /// Creates a timeout message of one order in the form that foreign publishers use: its ID alone.
+    /// Creates a timeout message of one order in the form that a shop's own publishers use: its ID alone.
     #[must_use]
     pub fn bare_timeout(kind: TimeoutKind, order: &OrderId, hop: Hop, shard: Shard) -> Self {
         let key = routing_key(hop, kind, shard);

@@ -1,3 +1,6 @@
+//! Messages of the parked queue, which workers store in the table `parked`, and their way back when an operator
+//! requeues them. A death is RabbitMQ's record of dead-lettering a message (`x-death`).
+
 use lapin::BasicProperties;
 use lapin::message::Delivery;
 use lapin::types::AMQPValue;

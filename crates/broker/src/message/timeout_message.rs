@@ -1,3 +1,6 @@
+//! Timeouts as a worker receives them, and the messages that retry or park their orders. A foreign publisher is a
+//! program other than Overdue, such as the shop's service. Deadlines and attempts in its messages are not trusted.
+
 use lapin::BasicProperties;
 use lapin::message::Delivery;
 use lapin::types::FieldTable;

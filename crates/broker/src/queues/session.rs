@@ -54,7 +54,7 @@ impl Session {
         Self::consume(broker, due_queue(kind, shard), (kind, shard), prefetch).await
     }
 
-    /// Like [`Session::open`], for the due queue of foreign publishers' messages. The queue must exist.
+    /// Like `Session::open`, for the due queue of messages that the shop publishes itself. The queue must exist.
     pub async fn open_foreign(
         broker: &Broker,
         kind: TimeoutKind,

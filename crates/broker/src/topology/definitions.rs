@@ -1,3 +1,6 @@
+//! Export of the topology as JSON, which `overdue topology` prints for operators who create queues with their own
+//! tools.
+
 use serde_json::{Value, json};
 
 use super::Topology;

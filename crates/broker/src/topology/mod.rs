@@ -5,6 +5,9 @@
 //!
 //! The names of the queues contain a version, so that a release can change arguments through new queues, without a
 //! conflict with the old ones.
+//!
+//! A foreign publisher is a program other than Overdue, such as the shop's service, that publishes timeouts itself. A
+//! shard is one of several queues over which a lane or due queue is spread.
 
 pub(crate) mod definitions;
 pub(crate) mod role;

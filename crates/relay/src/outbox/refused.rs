@@ -1,3 +1,6 @@
+//! The parts of `Outbox` about refused events, which a subscriber's queue did not accept because it is full or does not
+//! respond. They stay in the outbox, and `refused_types.rs` decides when they are sent again.
+
 use std::time::Instant;
 
 use broker::PublishError;

@@ -1,3 +1,5 @@
+//! Rules that orders, stock, payments, refunds and timers must always meet. `overdue audit` and the console run them.
+
 use std::time::Duration;
 
 use database::Client;
@@ -253,6 +255,8 @@ pub async fn audit(client: &Client, grace: Duration) -> Result<Audit, StoreError
     let mut checks = Vec::with_capacity(CHECKS.len());
     let reasons: Vec<&str> = ParkReason::codes_cleared_when_settled().collect();
     for (name, rule, query) in CHECKS {
+        // Rules use three times: `switched` is the end of the last watch, `first_start` the time since which Overdue
+        // closes orders, and `pruned` the time before which orders may have been deleted.
         // `parameters` gives both parameters a type, also for queries that use none of them.
         let counted = format!(
             "with parameters as (select $1::float8, $2::text[]),

@@ -1,4 +1,5 @@
-//! Counts of what waits for too long, and missing indexes.
+//! Counts of orders, timers, refunds and messages that wait for too long, and missing indexes, for `overdue doctor` and
+//! the metrics. Orders that were due before `held_before` do not count, because they wait for an operator.
 
 use database::Client;
 use finding::Finding;

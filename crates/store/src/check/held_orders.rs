@@ -1,3 +1,6 @@
+//! The finding about held orders, for `overdue doctor` and the log at the start. An order is held if it was overdue
+//! before Overdue first ran, or long before a watch ended. It stays pending until `overdue order close-old`.
+
 use database::Client;
 use finding::Finding;
 
@@ -5,6 +8,8 @@ use crate::{OrderLocation, StoreError, registered_order_location};
 
 /// Returns a finding with the number of held orders and what to do about them, or `None` if there are none.
 pub async fn held_orders_finding(client: &Client) -> Result<Option<Finding>, StoreError> {
+    // `held_before` is infinity during a watch. An order with a row in its log (since the watch, if there was one) is
+    // not held.
     let held = "select coalesce((
                     select case when isfinite(held_before) then (
                         select count(*) from orders
@@ -18,6 +23,7 @@ pub async fn held_orders_finding(client: &Client) -> Result<Option<Finding>, Sto
     if count > 0 && registered_order_location(client).await? == Some(OrderLocation::Database) {
         return Ok(Some(Finding::new("orders", problem(count), advice)));
     }
+    // Old orders in the shop's tables have no row in `orders`. The search for orders stores only their number.
     let in_shop = "select coalesce((select old_orders from order_book where old_before is not null), 0)";
     let count = count + client.query_value::<i64>(in_shop, &[]).await?;
     let advice = "cancel those that must not be closed, then run `overdue order close-old`";

@@ -52,6 +52,8 @@ pub(super) async fn missing_rights(client: &Client) -> Result<Vec<Finding>, Stor
         let (column, privilege): (String, String) = (row.try_get(2)?, row.try_get(3)?);
         let column = if column.is_empty() { column } else { format!(" ({column})") };
         let table = if privilege == "execute" { format!("function {table}") } else { table };
+        // Column 4 is `has`, which is null if the role or the object does not exist. Column 5 is `is_public`: a right
+        // that all users have does not show that the role is used here.
         match row.try_get(4)? {
             Some(true) if row.try_get(5)? => {}
             Some(true) => drop(used.insert(role)),

@@ -1,3 +1,6 @@
+//! A trial close, by which `overdue doctor` finds triggers, rules and policies of the shop that refuse or discard the
+//! change of an order.
+
 use database::Client;
 use finding::Finding;
 use tokio_postgres::error::SqlState;

@@ -1,3 +1,5 @@
+//! The check of `overdue doctor` that Overdue's triggers exist and are enabled.
+
 use database::Client;
 use finding::Finding;
 
@@ -31,6 +33,7 @@ const TRIGGERS: [(&str, &str, &str, &str); 10] = [
 
 /// Finds triggers that are missing, disabled, or run another function. A view needs none.
 pub(super) async fn missing_triggers(client: &Client) -> Result<Vec<Finding>, StoreError> {
+    // `O` and `A` mean that the trigger fires in normal sessions. `r` and `p` are plain and partitioned tables.
     let is_enabled = "select exists (
          select 1 from pg_trigger t join pg_proc f on f.oid = t.tgfoid
          where t.tgrelid = to_regclass($1) and t.tgname = $2 and f.proname = $3 and t.tgenabled in ('O', 'A'))

@@ -1,6 +1,10 @@
--- Claims refunds whose next step is due. $1: gateways that can be called. $2: maximum number of refunds. $3: seconds
--- for which no other process claims them. $4: times at which the clocks agree. By a wrong one, refunds could wait for
--- years.
+-- Claims refunds whose next step is due: the request to the gateway, or the query whether the money has arrived.
+--
+-- $1: gateways that can be called.
+-- $2: maximum number of refunds.
+-- $3: seconds for which no other process claims them.
+-- $4: first and last time that agree with the clock of the process. Nothing is claimed outside them, because a wrong clock of the database
+-- could postpone refunds for years.
 with due as materialized (
     select refund_no
     from refunds
@@ -16,8 +20,8 @@ from due
 where r.refund_no = due.refund_no
 returning r.refund_no, r.order_id, r.gateway, r.trade_no, r.transaction_id, r.amount_minor, r.currency, r.reason,
           r.state, r.attempts,
-          -- The order had ended when the refund was requested, and the shop has accepted the payment since. If it does not say
-          -- which, an operator can still have the refund retried.
+          -- `is_kept` is true if the shop has since marked the order as paid with this payment, which then must not be refunded. If the
+          -- order names no transaction, that is assumed for a late payment, until an operator has the refund retried.
           r.state = 'requested' and exists (
               select from orders o
               where o.id = r.order_id collate "default" and o.status::text = 'paid'

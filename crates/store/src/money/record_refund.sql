@@ -1,4 +1,5 @@
--- Records the result of a refund's step, unless the refund has ended. Returns a row if it was recorded.
+-- Records the result of requesting or querying a refund, unless the refund has ended, and writes the event of a success. Returns a row if
+-- the result was recorded.
 --
 -- $1: refund number.
 -- $2: state.
@@ -6,8 +7,8 @@
 -- $4: problem.
 -- $5: seconds until the next step.
 -- $6: time at which the money arrived; null stands for now.
--- $7: times at which the clocks agree. By a wrong one, the refund could wait for years, so nothing is recorded, and the step
--- is repeated.
+-- $7: first and last time that agree with the clock of the process. Nothing is recorded outside them, because a wrong clock of the database
+-- could postpone the refund for years. The call to the gateway is then repeated.
 with recorded as (
     update refunds
     set state = $2, attempts = coalesce($3, attempts), problem = $4,

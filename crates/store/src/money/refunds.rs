@@ -1,5 +1,6 @@
-//! Table of refunds. The refunder claims refunds and records the result of each step. Operators list, retry and resolve
-//! them.
+//! Table of refunds. Workers claim refunds and record each request or query; operators list, retry and resolve them.
+//! Only numbers that begin with `overdue-` are sent to a gateway. Those with `unplaced-` (money that cannot be
+//! credited), `shared-` (a transaction of another trade) and `disputed-` are cases for an operator.
 
 use std::time::Duration;
 

@@ -18,8 +18,9 @@ impl Trades {
         Self { client }
     }
 
-    /// Returns the orders of a trade number: none, one or, if one payment is for several orders, two of them. Without a
-    /// recorded payment, the order with this ID is returned, unless it is remote: then the shop's service decides.
+    /// Returns the orders of a trade number, but at most two, which suffices to detect a trade of several orders.
+    /// Without a recorded payment, the order with this ID is returned, unless it is remote: then the shop's service
+    /// decides.
     pub async fn orders_of(&self, gateway: &str, trade_no: &str) -> Result<Vec<OrderId>, StoreError> {
         let find = "with named as (select order_id as id from payments where trade_no = $1 and gateway = $2 limit 2)
                  select id from named

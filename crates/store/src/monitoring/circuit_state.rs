@@ -1,3 +1,5 @@
+//! States of circuit breakers. Each process stores its own with its heartbeat, for the console and `overdue doctor`.
+
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 

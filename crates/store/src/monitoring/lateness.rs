@@ -1,3 +1,6 @@
+//! Lateness, which is the time from an order's deadline to its close. Processes store it with their heartbeats, and the
+//! console shows its percentiles.
+
 use std::time::Duration;
 
 /// Histogram of the lateness of closes.

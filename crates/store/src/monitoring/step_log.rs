@@ -1,6 +1,6 @@
-//! Log of the steps of single orders, for operators who examine them. No order depends on it, and no call waits for it:
-//! steps are written in batches some moments later, and in a burst some are left out. Writing every step of every order
-//! would cost about a fifth of the throughput.
+//! Log of the steps of single orders (`order_trail`), for operators. A step is something that happened without changing
+//! the order, such as a query to its gateway. No order depends on the log: steps are written in batches, and in a burst
+//! some are left out, because writing all of them would cost about a fifth of the throughput.
 
 use std::num::NonZeroU32;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -69,7 +69,8 @@ struct Step {
 pub struct OrderStepRow {
     /// Time of the step, by the database's clock.
     pub at: OffsetDateTime,
-    /// Name of the step: `relayed`, `came`, `sent_on`, `asked`, `notified`, `refund`, `delivered` or `undelivered`.
+    /// Name of the step: `relayed`, `announced`, `came`, `sent_on`, `asked`, `notified`, `refund`, `delivered` or
+    /// `undelivered`. The relay writes the first two.
     pub step: String,
     /// Part of the program, gateway or endpoint that took the step.
     pub actor: String,

@@ -18,6 +18,7 @@ enum ColumnType {
     Instant,
 }
 
+/// Table, name and required type of each column.
 const COLUMNS: [(&str, &str, ColumnType); 15] = [
     ("orders", "id", ColumnType::Id),
     ("orders", "status", ColumnType::Status),

@@ -1,6 +1,5 @@
-//! Held orders: they were overdue before Overdue first ran in a database, such as unpaid orders that were imported from
-//! another shop system, or long before the switch from watching. The sweep leaves them alone until an operator decides
-//! how to close them.
+//! Held orders: they were overdue before Overdue first ran in a database, as after an import, or long before the switch
+//! from watching to closing. The sweep skips them until an operator runs `overdue order close-old`.
 
 use database::Client;
 
@@ -12,7 +11,8 @@ pub async fn close_held_orders(client: &Client, with_stock: bool) -> Result<i64,
     Ok(client.query_value("select overdue_close_held($1)", &[&with_stock]).await?)
 }
 
-/// Lets the search take in orders in tables of the shop that were overdue before it first ran, and returns their number.
+/// Releases the held orders in the shop's own tables, so that the search for orders (crate `remote`) arms them. Returns
+/// their number.
 /// Returns `None`, and changes nothing, if the tables have not been read yet.
 pub async fn close_held_shop_orders(client: &Client) -> Result<Option<i64>, StoreError> {
     let is_read: bool =

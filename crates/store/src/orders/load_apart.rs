@@ -7,8 +7,8 @@ use crate::{ItemReply, LoadedOrder, OrderStore, StoreError};
 /// Maximum number of orders that are loaded at a time.
 const LOAD_MAX: usize = 256;
 
-/// Loads orders that no message has named. A call that fails is repeated in halves, and an order that fails alone is
-/// left out.
+/// Loads orders so that a faulty one does not keep the others from loading: a call that fails is repeated in halves,
+/// and an order that fails alone is left out. Reminders and the crate `remote` use it, which have no message to park.
 pub async fn load_apart(
     store: &dyn OrderStore,
     ids: &[OrderId],

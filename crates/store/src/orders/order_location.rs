@@ -2,6 +2,8 @@
 //! close them without the shop's service. All processes therefore compare their setting with the location in the
 //! database.
 //!
+//! The location is the only row of the table `order_book`, in which `is_elsewhere` means remote.
+//!
 //! A deployment has one location for all orders. If the ID selected it, a mistyped ID would be searched in the wrong
 //! place, and a slow service of the shop would hold up the orders of the database.
 

@@ -21,7 +21,7 @@ pub use self::reply::{ItemReply, Reply, StoreResult};
 use crate::StoreError;
 
 /// Interface through which orders are loaded and settled: PostgreSQL tables, or the shop's service. The worker's
-/// pipelines, passive closes, notifications and the sweep use orders only through it.
+/// pipelines, closes through the HTTP API, notifications and the sweep use orders only through it.
 ///
 /// Each call is about many orders, and its reply has a result per order. If an order is missing in a reply, its result
 /// is unknown: it must be loaded and decided again, and never counts as closed or unpaid.

@@ -1,5 +1,6 @@
--- Parks a message. If the same message is parked already, only its counter rises. So it does if a message was parked because of
--- its orders, and another one has all of them: an order stands once in the table, in the row of the last message.
+-- Parks a message. If the same message is parked already, only its counter rises. The same applies if a message is parked because of its
+-- orders, and a parked one has all of them. If that has only some, they move to the new row, so that each order stands once in the table.
+-- The state `held` means that a message waits for an operator.
 --
 -- $1: reason.
 -- $2: detail.
@@ -10,9 +11,9 @@
 -- $7: body.
 -- $8: attempts.
 -- $9: results of the attempts.
--- $10: fingerprint.
+-- $10: fingerprint, a hash that all deliveries of the message share.
 -- $11: time of parking.
--- $12: reasons that lie in the orders; empty if $1 is none of them.
+-- $12: the reasons which mean that orders could not be settled; empty if $1 is none of them.
 with held as materialized (
     select id, orders, fingerprint from parked p
     where p.state = 'held' and p.orders && $3::text[] and p.reason = any($12::text[])
@@ -25,7 +26,7 @@ known as (
     where p.id = (select min(id) from held where orders @> $3::text[]) and p.state = 'held'
     returning p.id
 ),
--- The other messages no longer stand for these orders. Their bodies still have them, and to send them again does no harm.
+-- The orders are removed from other parked messages. Their bodies still name them, which does no harm if they are sent again.
 reduced as (
     update parked p
     set orders = rest.orders, state = case when rest.orders = '{}' then 'dropped' else 'held' end,

@@ -1,7 +1,12 @@
--- Drops messages that were parked because their orders or timers could not be settled, if all of these have settled
--- since. A trade that its gateway does not have needs nobody. A message that an operator has restored stays. $1: reasons.
--- $2: ID after which the search starts. $3: number of messages to check. Returns the number of checked messages, the last
--- ID, and the number of dropped messages.
+-- Drops messages that were parked because their orders or timers could not be settled, if all of these have settled since. An open trade
+-- keeps the message parked, unless its gateway has reported that it has no such trade. A message that an operator has restored has a note,
+-- and stays. Returns the number of checked messages, the last ID, and the number of dropped messages.
+--
+-- $1: reasons.
+-- $2: ID after which the search starts.
+-- $3: number of messages to check.
+--
+-- The second word of a routing key is the kind of timeout. For timers, `orders` has names of the form `kind:subject`.
 with checked as materialized (
     select id, orders, split_part(routing_key, '.', 2) = 'timer' as of_timers from parked
     where state = 'held' and reason = any($1::text[]) and id > $2 and orders <> '{}' and note is null

@@ -1,5 +1,5 @@
--- Returns the held messages by reason. $1: maximum to which each group is counted. The statement reads entries of the
--- index only, and no group as a whole: it finds each reason from the one before.
+-- Counts the parked messages that wait for an operator (`held`) by reason, for the console. $1: maximum to which each group is counted. The
+-- statement reads no group as a whole: it finds each reason in the index, from the one before.
 with recursive reasons as (
     (select reason from parked where state = 'held' order by reason limit 1)
     union all

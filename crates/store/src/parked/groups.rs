@@ -1,3 +1,5 @@
+//! Summaries of parked messages by reason. They count only held messages, which are those that wait for an operator.
+
 use postgres_from_row::FromRow;
 use time::OffsetDateTime;
 

@@ -1,3 +1,5 @@
+//! A message as the worker parks it, and the fingerprint by which the table recognises a second delivery.
+
 use database::Transaction;
 use order::ParkReason;
 use serde_json::{Map, Value};

@@ -24,7 +24,7 @@ const PUBLISH_MAX: Duration = Duration::from_secs(60);
 const BYTES_MAX: i64 = 8 * 1024 * 1024;
 
 impl ParkedTable {
-    /// Locks a batch of held messages that match the filter, passes them to `publish`, and marks those as requeued
+    /// Locks a batch of waiting messages that match the filter, passes them to `publish`, and marks those as requeued
     /// whose IDs it returns. Messages that another transaction holds are skipped. The range is that of
     /// [`ParkedTable::page`]. Returns `None` if no message is left.
     pub async fn requeue(

@@ -1,4 +1,5 @@
--- Claims reminders that are due, and returns them. Those that are not needed are done at once, and have `is_needed` false.
+-- Claims reminders that are due, and returns them. A reminder is needed if its order is pending with the same deadline. Others are ended at
+-- once (`next_attempt_at` is null), and have `is_needed` false.
 --
 -- $1: maximum number of reminders.
 -- $2: seconds for which no other process claims them.
@@ -18,7 +19,7 @@ judged as materialized (
            and exists (select from orders o
                        where o.id = due.id and (o.status::text = 'pending' and o.payment_deadline = due.payment_deadline) is true
                          and (o.created_at >= due.remind_at) is not true offset 0)
-           -- The order got this deadline when the time of the reminder had passed.
+           -- No reminder is sent if the order got this deadline after the time of the reminder.
            and not exists (select from order_log l where l.order_id = due.id and l.to_status = 'pending' and l.at >= due.remind_at offset 0)
            -- After an outage, the customer gets only the latest of the reminders that were missed.
            and not exists (select from reminders later

@@ -1,5 +1,5 @@
--- Adds the reminders that orders have as a setting of their own, if they are due soon. Returns the number of orders that it
--- has looked at.
+-- Adds reminders that are due soon for orders with reminder times of their own (`order_options.remind_before`), and sets `next_look_at`,
+-- the time at which each order is read again. Returns the number of orders that were read.
 --
 -- $1: seconds by which the search runs ahead.
 -- $2: maximum number of orders.

@@ -1,5 +1,6 @@
--- Reads a page of pending orders whose reminder of one time is due soon, and adds those to `reminders` that it lacks. Returns
--- the position of the next page, and whether there may be one.
+-- Adds the reminders for one of the times in `OVERDUE_REMIND_BEFORE`, such as ten minutes before the deadline, for a page of pending
+-- orders. Orders with times of their own, or created after that time, are left out. Returns the position of the next page, and whether
+-- there may be one.
 --
 -- $1: seconds from the reminder to the deadline.
 -- $2: seconds by which the search runs ahead.

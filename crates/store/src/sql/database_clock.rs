@@ -49,7 +49,7 @@ impl DatabaseClock {
     pub(crate) fn time_of_change(&self, rows: &[Row]) -> Result<ServerTime, StoreError> {
         let Some(row) = rows.last() else { return Ok(self.latest()) };
         let checked = self.check(row.try_get("now")?);
-        // Such a statement returns only the time.
+        // A statement that refuses the change returns one row with the time, whose first column is null.
         let is_refused = row.try_get::<_, Option<&str>>(0)?.is_none();
         match checked {
             Err(_) if !is_refused => Ok(self.latest()),

@@ -1,3 +1,6 @@
+//! Execution of the commands that services publish to RabbitMQ to arm and cancel timers. A timer's name consists of its
+//! kind and its subject, such as `receipt:842317`.
+
 use std::collections::HashSet;
 
 use order::{Deadline, TimerId};

@@ -28,7 +28,7 @@ pub struct FiredTimer {
     pub lateness: Duration,
 }
 
-/// Time for which held timers are attempted again. A transaction that arms or cancels a timer holds it for some
+/// Time for which locked timers are attempted again. A transaction that arms or cancels a timer locks it for some
 /// milliseconds.
 const ATTEMPTED_FOR: Duration = Duration::from_millis(300);
 const ATTEMPT_INTERVAL: Duration = Duration::from_millis(20);

@@ -1,3 +1,6 @@
+//! Figures for the report of a watch, which compares what Overdue would have done with what the shop did. The shop's
+//! job is whatever closes unpaid orders in the shop meanwhile. `groups.sql` defines the groups.
+
 use std::time::Duration;
 
 use database::Client;

@@ -1,3 +1,6 @@
+//! Records of a watch (`watched_orders`, `watched_trades`), which the crate `watch` writes instead of changing orders:
+//! each order as it was read, what Overdue would have done with it, and the answers of its gateways.
+
 use std::collections::HashMap;
 
 use database::{Arguments, Client};

@@ -1,4 +1,5 @@
--- Records orders that a search has found, unless they are known as they are.
+-- Adds orders that the watch has found in the shop to `watched_orders`, plans their next reading, and arms those that are due at $3 or
+-- later. Orders whose row is up to date are skipped.
 --
 -- $1: order IDs, each once.
 -- $2: deadlines; null for orders that have ended already.

@@ -1,4 +1,4 @@
--- Records answers of gateways about trades that are not paid.
+-- Records for the watch what gateways have answered about trades that are not paid.
 --
 -- $1: order IDs.
 -- $2: gateways.

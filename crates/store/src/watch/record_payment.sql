@@ -1,4 +1,4 @@
--- Records a payment that a gateway has reported, and whether it would need an operator. Returns true if it would pay its
+-- Records for the watch a payment that a gateway has reported, and whether it would need an operator. Returns true if it would pay its
 -- order.
 --
 -- $1: order ID.
@@ -23,7 +23,7 @@ set gateway = $2, trade_no = $3, transaction_id = $4, paid_at = $5, amount_minor
             -- In the tables of a shop, Overdue refunds only orders that it has closed itself.
             when w.status in ('closed', 'cancelled') and not w.was_due and (select place is not null from order_book where is_only)
                 then 'the shop has ended the order without its payment: refund it, or correct `paid` in the shop file'
-            -- As the verdict `disputed` in record_payments.sql.
+            -- The order may have been paid in another way, which record_payments.sql calls `disputed`.
             when w.status = 'paid' and not (select is_elsewhere from order_book where is_only) then (
                 select case when o.transaction_id <> $4 then 'the order was marked as paid with another transaction, ' || left(o.transaction_id, 200)
                             when o.transaction_id is null and ($5::timestamptz <= o.paid_at + interval '5 minutes') is not true and $5 is not null

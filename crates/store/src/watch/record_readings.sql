@@ -19,7 +19,8 @@ with reading as (
 recorded as (
     insert into watched_orders as w (order_id, status, payment_deadline, has_timeout, has_trades, was_due, ended_at, next_read_at, next_query_at)
     select id, status, deadline, $6, has_trades, is_pending and deadline <= $5, case when not is_pending then ended_at end,
-           -- The time at which the shop ends an overdue order is thus known to a second, or to a tenth of its delay.
+           -- An overdue order is read again after a tenth of its delay, but a second at least and an hour at most. The time at which the
+           -- shop ends it is known that exactly.
            case when is_pending then
                clock_timestamp() + greatest(deadline - $5, interval '0') + least(greatest(($5 - deadline) / 10, interval '1 second'), interval '1 hour')
            end,
@@ -37,7 +38,7 @@ recorded as (
                    case when excluded.status <> 'pending' and ends then excluded.next_query_at when not is_new then w.next_query_at end
             from (select coalesce(excluded.status = 'pending' and w.status <> 'pending' and excluded.payment_deadline <> w.payment_deadline, false) as is_new,
                          coalesce(w.status, 'pending') in ('pending', 'unknown') as ends) change),
-        -- The end of an order causes a message, too.
+        -- A message about an order that was overdue and has ended does not count as its timeout, because the end causes a message, too.
         has_timeout = w.has_timeout or excluded.has_timeout and (excluded.status = 'pending' or not w.was_due),
         has_trades = w.has_trades or excluded.has_trades,
         next_read_at = excluded.next_read_at

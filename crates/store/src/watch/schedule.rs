@@ -1,4 +1,5 @@
-//! Orders that the watch reads or queries next, and the timeouts after a switch.
+//! Orders that the watch reads or queries next, and the timeouts that pending orders get when a watch begins or ends (a
+//! switch).
 
 use order::OrderId;
 use time::OffsetDateTime;

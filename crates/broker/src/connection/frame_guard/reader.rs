@@ -28,6 +28,7 @@ impl<'a> Reader<'a> {
         self.take(4)?.try_into().ok().map(u32::from_be_bytes)
     }
 
+    /// Reads a short string, whose length takes one byte.
     pub(super) fn short(&mut self) -> Option<&'a [u8]> {
         let length = self.u8()?;
         self.take(length.into())
@@ -37,6 +38,7 @@ impl<'a> Reader<'a> {
         std::str::from_utf8(self.short()?).ok()
     }
 
+    /// Reads a long string, whose length takes four bytes.
     pub(super) fn long(&mut self) -> Option<&'a [u8]> {
         let length = self.u32()?;
         self.take(usize::try_from(length).ok()?)

@@ -1,3 +1,6 @@
+//! Changes of the registered gateways that operators make with `overdue gateway`, and the open trades that such a
+//! change would affect.
+
 use std::fmt;
 
 use database::{Arguments, Client};

@@ -1,3 +1,6 @@
+//! Registration of a process's gateways in the database, and the conflicts between its settings and the gateways that
+//! other processes have registered.
+
 use database::{Arguments, Client};
 
 use super::{NONE, RegisteredGateway, gateway_of, registered_gateways};
@@ -119,6 +122,7 @@ fn conflicts(
     entries: &[GatewayEntry],
     default: Option<&str>,
 ) -> Vec<GatewayConflict> {
+    // `copied` has the names of the gateways that another database has registered, and that database.
     let (mut conflicts, mut copied) = (Vec::new(), (Vec::new(), None));
     for gateway in registered {
         let Some(account) = &gateway.account else { continue };

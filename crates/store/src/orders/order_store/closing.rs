@@ -22,7 +22,7 @@ pub struct LoadedOrder {
 pub enum Hold {
     /// The order was overdue before Overdue first ran here. A message closes it nevertheless.
     FirstStart,
-    /// The order was long overdue at the switch from watching. Messages from the time of the watch do not close it.
+    /// The order was long overdue when a watch ended. Messages from the time of the watch do not close it.
     Switch,
 }
 
@@ -38,7 +38,7 @@ pub struct RecordedTrade {
 }
 
 /// Version of an order, in the store's own format. It is copied from [`LoadedOrder`] to [`CloseRequest`], so that the
-/// store can detect a change in between. `None` is used by books that compare deadline and payments instead.
+/// store can detect a change in between. Stores that compare deadline and payments instead use `None`.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Revision(pub String);
 

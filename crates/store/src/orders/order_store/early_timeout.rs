@@ -4,7 +4,8 @@ use order::{TimeoutId, TimeoutKind};
 use time::OffsetDateTime;
 use trace::TraceParent;
 
-/// Timeout that left its lane early.
+/// Timeout that left its lane early. The worker returns it to the outbox, because the lane would not keep it the next
+/// time either.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EarlyTimeout {
     /// ID of the order or timer.

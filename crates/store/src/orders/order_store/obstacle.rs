@@ -1,6 +1,7 @@
 use order::OrderId;
 
-/// Reason why an order could not be settled.
+/// Reason why an order could not be settled. The resolver reports it to the order store, and a watch records it for its
+/// report.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Obstacle {
     /// ID of the order.

@@ -100,7 +100,7 @@ pub struct TradeNote {
     pub finding: TradeFinding,
     /// True if the gateway has reported that it has the trade.
     pub exists: bool,
-    /// Time until the sweep queries a trade that was missed at the close of its order. `None` for all other findings.
+    /// Time until the sweep queries the trade again, if the finding is `Missed`. `None` for all other findings.
     pub next_query: Option<Duration>,
 }
 

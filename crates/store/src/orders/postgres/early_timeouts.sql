@@ -1,5 +1,5 @@
--- Returns timeouts to the outbox and reports the database's time. Returns no text, and writes nothing, if the clocks differ: a relay would
--- wait for the wrong time.
+-- Puts timeouts that left their lanes early back into the outbox, and returns the database's time. If the clocks differ, `outcome` is null
+-- and nothing is written, because a relay would wait for the wrong time.
 --
 -- $1 text[]         IDs
 -- $2 text[]         kinds

@@ -1,3 +1,5 @@
+//! `OrderStore::load` in PostgreSQL: runs `load.sql`, and combines its rows into orders with their payments.
+
 use std::collections::{HashMap, HashSet};
 
 use database::Client;
@@ -29,7 +31,7 @@ pub(super) async fn load(
     for row in rows {
         let Ok(id) = OrderId::new(row.try_get("id")?) else { continue };
         match items.get_mut(&id) {
-            // A deleted order shows only in some of its rows.
+            // `is_deleted` may be true in only some rows of a deleted order, so a later row replaces `Unknown`.
             Some(item @ ItemReply::Unknown) => *item = order_item(&row)?,
             Some(item) => add_payment(item, &row),
             None => drop(items.insert(id, order_item(&row)?)),

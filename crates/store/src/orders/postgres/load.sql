@@ -6,6 +6,8 @@
 -- so does a payment, which counts once it is older than a transaction may take to commit. `is_held_by_switch` is null
 -- unless the order waits for `overdue order close-old`. `now` is read per row, because the time of the statement is that
 -- of its start. Times beyond the years 2000 to 9000, such as infinity, are cut: Rust's clock types cannot hold them.
+--
+-- `offset 0` keeps PostgreSQL from turning a subquery into a join, so that it runs per row, by index.
 select wanted.id,
        case when o.id is not null then coalesce(o.status::text, '') end as status,
        -- An order without a deadline is due in the year 9000.
@@ -16,7 +18,8 @@ select wanted.id,
        coalesce(p.trade_no::text, wanted.id) as trade_no,
        coalesce(p.prepay::text, 'attempted') as prepay,
        case when p.order_id is not null then p.seen_at is not null end as is_trade_seen,
-       -- A refunded payment cannot pay an order that is pending again.
+       -- A refunded payment cannot pay an order that is pending again. Rows of `refunds` with the numbers `unplaced-…` and `shared-…` are
+       -- cases for an operator, and no refunds.
        case
            when o.status::text = 'pending' and p.state = 'paid' and exists (
                select from refunds r
@@ -26,7 +29,7 @@ select wanted.id,
            else coalesce(p.state::text, 'open')
        end as trade_state,
        greatest(least(coalesce(p.created_at, o.created_at, '2000-01-01Z'), '9000-01-01Z'), '2000-01-01Z') as trade_created_at,
-       -- A report from before the deadline was moved counts no more.
+       -- `not_found_at` is the time at which the gateway reported no such trade. It is ignored if a pending order's deadline is later.
        case when p.not_found_at is not null and (o.status::text = 'pending' and p.not_found_at < o.payment_deadline) is not true
            then greatest(least(p.not_found_at, '9000-01-01Z'), '2000-01-01Z')
        end as not_found_at,

@@ -1,3 +1,6 @@
+//! Queries of the sweep for overdue orders. Orders that were due before `held_before` are left out of its pages,
+//! because they wait for `overdue order close-old`.
+
 use std::collections::HashSet;
 
 use database::Client;

@@ -1,3 +1,6 @@
+//! Readiness of the order store: checks that the statements for loading, closing and paying work with this schema and
+//! this user, without changing an order.
+
 use database::{Client, ServerTime};
 
 use super::load;

@@ -1,3 +1,6 @@
+//! Rows of orders and stock that other transactions have kept locked for long. `OrderLocks` remembers them, so that not
+//! every batch waits for the same rows.
+
 use std::collections::{HashMap, HashSet};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};

@@ -27,7 +27,7 @@ pub(crate) struct Locked {
     pub(crate) time: ServerTime,
 }
 
-/// Rows and held orders of [`Locked`].
+/// The fields `rows` and `held` of `Locked`.
 type RowsAndHeld = (Vec<Row>, Vec<OrderId>);
 
 /// Runs statements in transactions that hold the locks of their orders. A statement starts after every earlier

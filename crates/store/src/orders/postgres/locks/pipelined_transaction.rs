@@ -1,3 +1,5 @@
+//! Transactions for `OrderLocks`, which sends `begin`, its statements and `commit` without waiting for each answer.
+
 use std::time::Duration;
 
 use database::ClientWrapper;

@@ -1,4 +1,5 @@
 -- Returns true if a payment already pays its order or is refunded. $1: order ID. $2: transaction ID. $3: gateway.
+-- Gateways are compared without the `@account` that a replaced account adds to the name. Only numbers with `overdue-` are real refunds.
 select exists (select from orders o where o.id = $1 and o.status::text = 'paid' and o.transaction_id = $2 offset 0)
     or exists (select from payments p where p.order_id = $1 and split_part(p.gateway, '@', 1) = split_part($3, '@', 1) and p.state = 'paid' and p.transaction_id = $2 offset 0)
     or exists (select from refunds r

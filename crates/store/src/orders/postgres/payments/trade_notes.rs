@@ -40,6 +40,7 @@ fn combined_payment(note: &TradeNote) -> Option<&str> {
 /// Records that the other trades of a combined payment are closed, too, because the gateway closes them together. They
 /// belong to other orders, whose customers need new trades.
 async fn close_combined(client: &Client, note: &TradeNote) -> Result<(), StoreError> {
+    // The range has all numbers that begin with `$2`, because `;` is the character after `:`.
     let close = "update payments set state = 'closed'
                  where state = 'open' and trade_no like 'combined:%' and gateway = $1
                    and trade_no >= $2 and trade_no < rtrim($2, ':') || ';'";

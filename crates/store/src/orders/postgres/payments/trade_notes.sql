@@ -9,10 +9,13 @@
 -- not_found: the gateway has no such trade yet.
 -- missed: as not_found, and the order was closed on this report, so the time counts from now.
 -- exists: the gateway has the trade.
--- $5: times at which the clocks agree. By a wrong one, a trade could count as missing for too long or not long enough, so
--- nothing is recorded, and the gateway is queried again.
+-- $5: first and last time that agree with the clock of the process. Nothing is recorded outside them, and the gateway is queried again,
+-- because a trade could count as missing for too long or not long enough.
 -- $6: seconds until the sweep queries the trades that were missed.
 -- $7: true if the gateway has reported that it has the trade.
+--
+-- The update cannot read the finding, so it recognises it by `prepay` and `state` of the new row (`excluded`): gone is attempted and
+-- closed, absent is none and closed, not_found is attempted and open, missed is none and open, and exists is created and open.
 insert into payments (order_id, gateway, trade_no, prepay, state, not_found_at, payable_until, seen_at, created_at)
 select note.id, gateway, trade_no,
        case when finding = 'exists' then 'created' when finding in ('absent', 'missed') then 'none' else 'attempted' end,
@@ -48,7 +51,8 @@ set state = case
     end,
     payable_until = coalesce(payments.payable_until, excluded.payable_until),
     seen_at = coalesce(payments.seen_at, excluded.seen_at),
-    -- The present time may be that of a deadline, which may have moved since, or be far ahead of the order's end.
+    -- `ask_at` is the time of the sweep's next query. It is brought forward, because it may be a deadline that has moved since, or that is
+    -- long after the order's end.
     ask_at = case
         when excluded.prepay = 'none' and excluded.not_found_at is not null then clock_timestamp() + $6 * interval '1 second'
         when exists (select from orders o where o.id = payments.order_id collate "default" and o.status::text = 'pending')

@@ -1,4 +1,5 @@
 -- Records money that gateways have received and that cannot be credited. Null stands for what a gateway did not report.
+-- Each payment becomes a row of `refunds` that needs an operator. Its number, `unplaced-` and a hash, is the same for each report.
 --
 -- $1: order IDs; the trade number if there is no order.
 -- $2: gateways.

@@ -1,4 +1,5 @@
--- Publishes each payment once that a gateway has received, and the shop has not recorded.
+-- Writes the event `payment.unrecorded` for payments that a gateway has received and the shop has not recorded. An idempotency key ensures
+-- one event per payment.
 --
 -- $1: order IDs.
 -- $2: gateways.

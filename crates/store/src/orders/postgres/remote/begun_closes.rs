@@ -1,3 +1,7 @@
+//! Closes of remote orders that are under way (`shop_closes`). The shop's change and Overdue's record of it are
+//! separate transactions, so the crate `remote` notes each attempt first. After a crash, that shows whether Overdue may
+//! have closed an order.
+
 use std::collections::HashMap;
 
 use database::{Arguments, Client};
@@ -62,7 +66,8 @@ impl BegunCloses {
         self.change(finish, ids, &[]).await
     }
 
-    /// Returns orders whose close was recorded a minute ago or earlier.
+    /// Returns orders whose close was recorded a minute ago or earlier. The caller loads them again, to find payments
+    /// that began during the close.
     pub async fn recorded(&self, orders_max: usize) -> Result<Vec<OrderId>, StoreError> {
         let find = "select distinct order_id from shop_closes
                     where recorded_at < clock_timestamp() - interval '1 minute' limit $1";

@@ -46,7 +46,7 @@ impl RemoteOrderTable {
         &self.store
     }
 
-    /// Returns these orders without those whose rows show that they are held since a switch.
+    /// Returns these orders without the held ones, which were long overdue when a watch ended and wait for an operator.
     pub async fn without_held(&self, mut ids: Vec<OrderId>) -> Result<Vec<OrderId>, StoreError> {
         let find =
             "select o.id from order_book b join orders o on o.id = any($1) and o.payment_deadline < b.held_before

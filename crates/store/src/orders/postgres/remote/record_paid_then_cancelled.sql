@@ -7,6 +7,9 @@
 -- $4: transaction IDs.
 -- $5: times of the payments; null if unknown.
 -- $6: true if the transaction pays several trades.
+--
+-- The setting `overdue.writes_log` keeps the trigger on `orders` from logging and arming the order as for a change by hand.
+-- `overdue.keeps_attempt` makes the triggers on `payments` store the rows unchecked.
 with setting as materialized (
     select set_config('overdue.writes_log', 'on', true), set_config('overdue.keeps_attempt', 'on', true)
 ),

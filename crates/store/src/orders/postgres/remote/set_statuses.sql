@@ -6,6 +6,8 @@
 -- $4: transactions of payments that are recorded next, or null; for such an order, only a status that would prevent the
 -- payment from being recorded changes.
 -- $5: status that each order must still have here, or null for any.
+--
+-- The setting `overdue.writes_log` keeps the trigger on `orders` from logging and arming the order as for a change by hand.
 with setting as materialized (
     select set_config('overdue.writes_log', 'on', true)
 ),

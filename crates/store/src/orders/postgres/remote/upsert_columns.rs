@@ -7,7 +7,7 @@ use crate::orders::postgres::settle::close;
 /// Inserts and updates rows as the shop reports the orders.
 pub(super) const UPSERT: &str = include_str!("upsert_orders.sql");
 
-/// Maximum number of orders that [`UPSERT`] takes. It compares orders with payments, each with each.
+/// Maximum number of orders per call of `UPSERT`, whose time grows with orders times payments.
 pub(super) const ORDERS_MAX: usize = 256;
 
 /// Parameters of [`UPSERT`].

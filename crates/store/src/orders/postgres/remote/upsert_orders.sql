@@ -8,7 +8,7 @@
 -- $7: order ID of each payment.
 -- $8: gateway of each payment.
 -- $9: trade number of each payment; null stands for the order ID.
--- $10: prepay of each payment.
+-- $10: prepay of each payment, which is the shop's progress in creating the trade: none, attempted or created.
 -- $11: start of each payment, or null.
 --
 -- An order that has a row keeps its status, which set_statuses.sql changes. An order that the shop closed before it had

@@ -1,3 +1,5 @@
+//! Arguments and result of `close_orders.sql`, whose header describes the parameters.
+
 use std::collections::HashMap;
 
 use order::{OrderId, PaymentFacts, Prepay};

@@ -12,6 +12,9 @@
 -- $9  float8[]       seconds until the trades are queried once more, or null
 -- $10 text           trace, or null
 -- $11 boolean        true if the shop has closed the orders already, so that the close only has to be recorded
+--
+-- `offset 0` keeps PostgreSQL from turning a subquery into a join, so that it runs per row, by index. The `relkind` values `r` and `p`
+-- stand for tables, as opposed to views. `chr(31)` and `chr(30)` separate the fields and the payments of $5.
 
 -- The database's clock is read once, because it may be set at any moment. Nothing is changed unless it agrees with the clock of the
 -- process, which pipelined_transaction.rs has set. Without that setting, as in psql, it counts as agreeing.

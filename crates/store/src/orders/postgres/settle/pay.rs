@@ -1,3 +1,5 @@
+//! Arguments and result of `record_payments.sql`, whose header describes the parameters.
+
 use std::collections::HashMap;
 
 use order::OrderId;

@@ -54,7 +54,7 @@ found as materialized (
     cross join overdue_transaction_use(payment.id, payment.gateway, payment.trade_no, payment.transaction_id, payment.combined) uses
     join orders o on o.id = payment.id
 ),
--- The verdicts:
+-- Each payment gets a verdict, which selects what the parts below do with it:
 -- due: the order is pending, so the payment pays it.
 -- late: the order was closed or cancelled before, so the money is refunded.
 -- revived: as late, but the order accepts late payments and its stock is available, so the payment pays it.
