@@ -1,7 +1,13 @@
 -- Accounts at payment gateways, and the trades that belong to them.
+--
+-- An account that was replaced keeps its open trades as a gateway named `gateway@account`. In all functions, `named` is a gateway's name.
+-- While the setting `overdue.keeps_attempt` is on, triggers store rows of `payments` as they are, without checking or adding any. Functions
+-- restore its value from `kept`.
 
 -- Registers the account of a gateway, unless another one is registered that must stay. A process may replace the registered account if it
 -- has the settings of that one, too.
+-- `accounts` has the account and its other names, `previous` the accounts that may be replaced, and `owned_by` the identity of this
+-- database. `numbers` and `words` are the format of trade numbers, as a pattern and as a text. `accepted` is a pattern of currencies.
 create or replace function overdue_register_account(
     named text, accounts text[], previous text[], owned_by text, numbers text, words text, accepted text)
 returns void language plpgsql security definer as $$

@@ -14,6 +14,7 @@ $$;
 
 -- Notes reserved stock that the current transaction makes available again. A transaction that returns more than a thousand SKUs corrects
 -- the whole stock. The rest is not noted, because each note costs more than the one before.
+-- The notes are a JSON object of quantities by SKU in the setting `overdue.returned_stock`. Its 20000 bytes stand for that limit.
 create or replace function overdue_stock_moved() returns trigger language plpgsql as $$
 declare
     returned constant numeric := least(old.reserved - new.reserved, new.available - old.available);
@@ -31,8 +32,8 @@ begin
 end
 $$;
 
--- Leaves out stock that is still needed, or that the same transaction has made available again. It runs at the end of the transaction, when
--- all its changes are known.
+-- Reduces a new row of `freed_stock` by the stock that its order still needs, or that the same transaction has made available again. It
+-- runs at the end of the transaction, when all its changes are known.
 create or replace function overdue_stock_freed() returns trigger language plpgsql security definer as $$
 declare
     returned constant text := coalesce(nullif(current_setting('overdue.returned_stock', true), ''), '{}');

@@ -1,7 +1,9 @@
 -- Held orders, which were overdue before Overdue first ran in this database.
+-- They stay pending until an operator runs `overdue order close-old`. `order_book.held_before` is the time before which they were due.
 
--- Returns the current time if Overdue has closed nothing here and finds overdue orders that were not created for it. Orders with a row in
--- the outbox or in the log were created for Overdue. Reserved stock belongs to these first, and then to the latest of the others.
+-- Returns the value for `held_before`: the current time if Overdue has closed nothing here and finds overdue orders that were not created
+-- for it, and otherwise null. Orders with a row in the outbox or in the log were created for Overdue. Reserved stock belongs to these
+-- first, and then to the latest of the others. Orders for which none is left are added to `unreserved_orders`.
 create or replace function overdue_first_start() returns timestamptz language plpgsql security definer
 -- Sessions that settle orders plan for few rows, and this function adds up many.
 set enable_hashjoin = on as $$
@@ -30,7 +32,7 @@ begin
         select distinct n.id, false from needed n join inventory s on s.sku_id = n.sku_id where not n.is_known and n.up_to > s.reserved
         on conflict do nothing
     ),
-    -- The sweep skips all orders that are this old.
+    -- Overdue orders that were created for Overdue get a timeout, because the sweep skips all orders that were due before `held_before`.
     armed as (
         insert into outbox (order_id, due_at) select id, payment_deadline from found
         where payment_deadline < now and is_logged and not is_armed

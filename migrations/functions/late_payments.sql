@@ -15,7 +15,7 @@ create or replace function overdue_accepts_late(ids text[], paid_at timestamptz[
               from (select * from order_log l where l.order_id = w.id and l.from_status is distinct
               from l.to_status order by l.id desc limit 1) l
               where l.to_status = 'closed' and starts_with(l.idempotency_key, 'payment-timeout:') and l.operator is null
-                -- An old copy of a cancelled order may have been saved.
+                -- close_orders.sql adds this text if the order had ended before, and the shop has saved an old, pending copy of its row.
                 and l.reason not like '%; it had ended before'
                 and coalesce(o.closed_at, l.at) < l.at + interval '2 seconds'
                 and coalesce(w.paid_at, statement_timestamp())

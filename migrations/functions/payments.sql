@@ -1,4 +1,8 @@
 -- Attempts to pay, which are the rows of `payments`.
+--
+-- `prepay` is the shop's progress in creating the trade: none, attempted or created. `ask_at` is the time of the sweep's next query. The
+-- gateway `none` means that the order is paid at no gateway. While the setting `overdue.keeps_attempt` is on, triggers store rows of
+-- `payments` as they are, without checking or adding any.
 
 -- Begins an attempt to pay an order at a gateway, or refuses with OV001: then the gateway must not be called. The shop calls it in its own
 -- transaction, and calls the gateway after the commit. It holds the order's lock while it checks. The trade number is the ID as it was

@@ -56,7 +56,7 @@ begin
         begin
             deleted := jsonb_build_array(overdue_delete_orders(ids));
         exception when others then
-            -- Locks, deadlocks and the watch concern all orders.
+            -- A lock timeout (55P03), a deadlock (40P01) and the guard of the watch (OV007) concern all orders.
             if sqlstate in ('55P03', '40P01', 'OV007') then
                 raise;
             end if;

@@ -1,8 +1,8 @@
 -- Stock of orders that had ended, and that the shop's own SQL has set to pending or paid. Triggers note them in
 -- `unreserved_orders`, and the sweep reserves or sells their stock.
 
--- Leaves the stock of a paid order to the shop if its transaction has moved it. For an order that is pending again, the reserved stock
--- shows that. The available stock does not show to which order it belonged.
+-- Removes a paid order from `unreserved_orders` if the shop has moved its stock in the same transaction. An order that is pending again
+-- needs no such check, because the reserved stock shows later whether the shop has reserved it.
 create or replace function overdue_order_noted() returns trigger language plpgsql security definer as $$
 begin
     if overdue_has_moved_stock(new.order_id) and exists (select from orders where id = new.order_id and status::text = 'paid') then

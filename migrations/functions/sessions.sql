@@ -34,7 +34,7 @@ create or replace function overdue_restores() returns boolean language sql stabl
     select current_setting('check_function_bodies') = 'off' and current_setting('row_security') = 'off'
 $$;
 
--- Keeps the list of migrations unchanged while data is restored into an existing schema. A dump of the data has that list, too.
+-- Skips inserts into `overdue_migrations` while a dump is restored into an existing schema, which has these rows already.
 create or replace function overdue_migration_restored() returns trigger language plpgsql as $$
 begin
     return case when overdue_restores() then null else new end;

@@ -21,7 +21,7 @@ begin
 end
 $$;
 
--- Begins the watch. Older programs know no watch, so the schema counts as too new for them while it lasts.
+-- Begins the watch. Programs from before migration 29 know no watch, so `oldest_program` of that migration refuses them while it lasts.
 create or replace function overdue_begin_watch() returns void language plpgsql as $$
 begin
     while overdue_add_guard() loop
@@ -39,7 +39,7 @@ end
 $$;
 
 -- Ends the watch. Orders that were due in the last hour close, so that none falls between the shop's own job and Overdue. Older ones are
--- held.
+-- held: they stay pending until `overdue order close-old`. `oldest_program` returns to 18, its value outside a watch.
 create or replace function overdue_end_watch() returns void language plpgsql as $$
 declare
     now constant timestamptz := clock_timestamp();
