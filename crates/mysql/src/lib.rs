@@ -1,4 +1,6 @@
-//! Orders in a shop's own MySQL or MariaDB, closed by the SQL statements of a file.
+//! Orders in a shop's own MySQL or MariaDB, closed by the SQL statements of a shop file, such as
+//! `examples/shops/mall.toml`. Begin with `file`, which reads it, and `orders`, which loads and closes orders. `search`
+//! finds waiting orders, `check` tests a file, and `start` writes a first one.
 
 mod check;
 mod connection;

@@ -88,7 +88,7 @@ impl Verdict {
         Self::Person { reason, detail, money: None }
     }
 
-    /// Second name of [`Self::needs_operator`], which shops may have written.
+    /// Alias of `needs_operator`, kept because the code of shops may use it.
     #[doc(hidden)]
     #[must_use]
     pub fn person(reason: ParkReason, detail: String) -> Self {

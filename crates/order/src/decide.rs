@@ -1,3 +1,6 @@
+//! The decision about a due order (step 5 of its path), from its status, its deadline and the reports of its gateways.
+//! The worker carries it out. Begin with `decide`.
+
 use time::OffsetDateTime;
 
 use crate::{Deadline, OrderStatus, ParkReason, PaymentFacts, PaymentState, Receipt, RetryReason, Verdict};

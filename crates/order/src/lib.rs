@@ -56,6 +56,6 @@ pub use timeout_kind::{TimeoutKind, UnknownKind};
 pub use timer::{BadTimerDue, BadTimerState, TimerDecision, TimerFacts, TimerState, check_timer_due, decide_timer};
 pub use timer_id::{BadSubject, BadTimerId, TimerId, check_kind, check_subject};
 
-// Shops may have written these names, so they stay usable.
+// Aliases, kept because the code of shops may use them.
 #[doc(hidden)]
 pub use {decide::GatewayReport as Heard, payment::ReportedPayment as MoneyTold};

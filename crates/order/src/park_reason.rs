@@ -161,7 +161,7 @@ impl ParkReason {
         ROWS.iter().filter(|row| row.is_cleared).map(|row| row.code)
     }
 
-    /// Second name of [`Self::codes_cleared_when_settled`], which shops may have written.
+    /// Alias of `codes_cleared_when_settled`, kept because the code of shops may use it.
     #[doc(hidden)]
     pub fn codes_that_end_with_their_orders() -> impl Iterator<Item = &'static str> {
         Self::codes_cleared_when_settled()

@@ -1,3 +1,6 @@
+//! Money and trades in terms that all gateways share. `PaymentFacts` is a trade as the shop has recorded it, and
+//! `Trade` as its gateway reports it; the close protocol in `closing` compares the two.
+
 use std::fmt;
 
 use time::OffsetDateTime;

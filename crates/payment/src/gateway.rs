@@ -1,3 +1,6 @@
+//! The interface that the worker uses for every payment gateway, with its requests, results and faults. Helpers that
+//! the clients share, and the numbers of refunds, follow at the end.
+
 use std::fmt;
 use std::time::Duration;
 
@@ -340,11 +343,14 @@ const PREFIX: &str = "overdue-";
 /// use the same account and count their orders alike.
 #[must_use]
 pub fn refund_no(order: &OrderId, gateway: &str, transaction_id: &str) -> String {
+    // The separator must not occur in the order ID, so that different parts give different texts. An ID may contain a
+    // space, but no line break.
     let between = if order.as_str().contains(' ') { '\n' } else { ' ' };
     hashed(&format!("{order}{between}{gateway}{between}{transaction_id}"))
 }
 
-/// Returns the number under which versions before schema 25 requested the first refund of an order.
+/// Returns the refund number that follows from the order alone. Refunds from before schema 25 may have it, so the
+/// worker queries it, too.
 #[must_use]
 pub fn earlier_refund_no(order: &OrderId) -> String {
     let plain = order.as_str().bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-'));

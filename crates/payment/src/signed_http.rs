@@ -87,6 +87,8 @@ impl SignedHttp {
         Ok((status, response.into_body()))
     }
 
+    /// Verifies the signature of a message. `first` is the signed text that ties it to its purpose: the status and the
+    /// request's nonce for a response, `NOTIFICATION` for a notification.
     fn verify(&self, headers: &HeaderMap, first: &str, body: &[u8], refuses_replays: bool) -> Result<(), GatewayFault> {
         let now = self.environment.clock.now();
         let nonce =

@@ -1,4 +1,6 @@
-//! Checks if a payment service implements the contract in `docs/payment-service.openapi.json`.
+//! The checks of `overdue gateway verify`, which test if a payment service implements the contract in
+//! `docs/payment-service.openapi.json`. Each check has a name and a rule; `is` fails unless a value is among the
+//! expected ones.
 
 use futures_util::future::join_all;
 use http::Method;

@@ -4,8 +4,9 @@ use std::time::{Duration, Instant};
 use order::OrderId;
 use store::{OrderStore as _, PageCursor, PageRequest, RemoteOrderTable, StoreError};
 
-/// Scan for orders that are past their deadline according to Overdue's table, without a report since: their messages
-/// may be lost or parked, and the shop does not report orders that it has ended itself.
+/// `MissedOrders` pages through the orders that Overdue's copy still has as pending past their deadline, so that the
+/// sweep loads them from the shop again. Their messages may be lost or parked, and the shop does not report orders that
+/// it has ended itself.
 #[derive(Default)]
 pub(crate) struct MissedOrders(Mutex<Position>);
 

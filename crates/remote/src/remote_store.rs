@@ -1,4 +1,5 @@
-//! The order store for a shop's orders. Orders are loaded here; `closes` and `payments` change them.
+//! The order store for a shop's orders. Orders are loaded here; `closes` and `payments` change them. A verdict is the
+//! shop's result for one order. `reported` are orders as the shop has them, and `kept` as Overdue's table has them.
 
 mod closes;
 mod payments;
@@ -26,7 +27,7 @@ use crate::unclear_orders::UnclearOrders;
 pub struct RemoteStore {
     shop: Arc<dyn Shop>,
     table: RemoteOrderTable,
-    /// `None` if the shop remembers which closes Overdue has made.
+    /// Record of the closes that Overdue has begun. `None` if the shop remembers them itself, as a service does.
     begun: Option<BegunCloses>,
     unclear: UnclearOrders,
     missed: MissedOrders,
@@ -192,7 +193,8 @@ impl OrderStore for RemoteStore {
             begun.forget_ended().await?;
         }
         let Some(OverduePage { ids, next }) = self.shop.overdue(page).await? else { return Ok(None) };
-        // A service lists held orders in every round, and each would be loaded again.
+        // Orders that were long overdue at the switch from watching to closing stay open for an operator. A service
+        // lists them in every round, and each would be loaded again.
         Ok(Some(OverduePage { ids: self.table.without_held(ids).await?, next }))
     }
 }

@@ -4,7 +4,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use order::OrderId;
 use store::CloseRequest;
 
-/// Orders whose last attempt to settle has an unknown result. They are loaded before they are settled again.
+/// Orders whose last close or payment at the shop has an unknown result, for example after a timeout. `RemoteStore`
+/// loads them from the shop before it closes them.
 #[derive(Default)]
 pub(crate) struct UnclearOrders(Mutex<HashSet<OrderId>>);
 

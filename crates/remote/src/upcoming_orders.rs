@@ -23,7 +23,8 @@ pub struct UpcomingOrders {
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 const REST_FACTOR: u32 = 20;
 
-/// Time by which a list reaches beyond the pause after it. It lasts until another process has taken over the sweep.
+/// Time by which a list reaches beyond the pause after it. If this process dies, the recorded orders then suffice until
+/// another one has taken over the sweep.
 const MARGIN: Duration = Duration::from_mins(1);
 
 /// Maximum number of orders that are compared with their rows at a time.

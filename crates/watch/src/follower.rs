@@ -12,7 +12,8 @@ use trace::Throttle;
 
 use crate::{OrderReader, WatchingStore};
 
-/// Work of the sweep's leader for the watch. After each switch it gives the pending orders timeouts, so that they are
+/// `Follower` is the work of the sweep's leader for the watch. A switch is the start of a watch, or its end, when
+/// Overdue begins to close orders. After each switch the follower gives the pending orders timeouts, so that they are
 /// on time with or without a message of the shop. During a watch it lists the pending orders, and reads overdue ones
 /// again until the shop has ended them.
 pub struct Follower {
@@ -33,7 +34,7 @@ const READ_MAX: usize = 256;
 /// Minimum time between two lists of all pending orders.
 const LIST_EVERY: Duration = Duration::from_secs(5);
 
-/// Share of the time that lists may take from the shop, as its reciprocal.
+/// Pause after a list, as a multiple of the time that it took. It limits the load on the shop.
 const REST_FACTOR: u32 = 50;
 
 impl Follower {
@@ -64,7 +65,8 @@ impl Follower {
         if watch_period(self.reader.client()).await?.is_some_and(|period| !period.is_armed) {
             match self.reader.pending().await? {
                 Some(pending) => self.log.arm(&pending, period.first_deadline()).await?,
-                // Nothing else would find the old orders of a shop that lists none. Their messages leave them held.
+                // If the shop lists no orders, nothing else would find its old ones, so all that the watch has recorded
+                // get a timeout. Those that were long overdue at the switch stay open nevertheless.
                 None => self.log.arm(&self.log.pending().await?, OffsetDateTime::UNIX_EPOCH).await?,
             }
             self.log.record_armed().await?;
@@ -110,7 +112,7 @@ impl Follower {
             self.lead().await;
             let begun = Instant::now();
             match self.read(&store).await {
-                // Customers need the shop, too.
+                // More orders may wait. The pause leaves half of the time to the shop's customers.
                 Ok(READ_MAX) => tokio::time::sleep(begun.elapsed()).await,
                 Ok(_) => tokio::time::sleep(POLL_EVERY).await,
                 Err(error) => self.wait_after(&error).await,

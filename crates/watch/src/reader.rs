@@ -10,7 +10,7 @@ use store::{
 };
 use time::OffsetDateTime;
 
-/// Access to the orders that can only read them.
+/// `OrderReader` gives the watch read-only access to the real orders, whether they are in PostgreSQL or at the shop.
 #[derive(Clone)]
 pub struct OrderReader {
     client: Client,
@@ -130,6 +130,7 @@ fn loaded(id: &OrderId, order: ReportedOrder, defaults: &HashMap<String, String>
         state: PaymentState::Open,
     };
     let mut trades: Vec<PaymentFacts> = Vec::new();
+    // The gateway `none` means that no gateway is queried.
     for payment in payments.into_iter().filter(|payment| payment.gateway != "none") {
         let payment = trade(payment.gateway, payment.trade_no, payment.prepay, payment.begun_at);
         if !trades.iter().any(|known| known.is_of_trade(&payment)) {

@@ -61,7 +61,8 @@ impl OrderStore for WatchingStore {
                     (Some((facts.status, facts.deadline)), facts.payable().next().is_some())
                 }
                 ItemReply::Unknown => (None, false),
-                // A worker would retry a locked order for long, and the shop's job would end it before it is parked.
+                // A locked order is recorded as an obstacle at once. A worker would retry it for long, and the shop's
+                // own timeout would end it before it is parked.
                 ItemReply::Locked(detail) | ItemReply::Refused(detail) => {
                     obstacles.push(Obstacle { id, kind: ObstacleKind::Order, detail: detail.clone() });
                     continue;
@@ -132,6 +133,7 @@ impl OrderStore for WatchingStore {
 
     async fn ready(&self) -> Result<ServerTime, StoreError> {
         let time = self.reader.ready().await?;
+        // An empty write tests whether the record of the watch can be written.
         match self.log.record_readings(&[], time.now(), false).await {
             Err(StoreError::Refused(text)) => Err(StoreError::Misconfigured(text)),
             recorded => recorded.map(|_| time),
@@ -157,7 +159,8 @@ impl OrderStore for WatchingStore {
 
 /// Changes an order as Overdue would have changed it by now.
 fn apply(state: &WatchedState, order: &mut LoadedOrder) {
-    // The order store holds all orders during a watch, for the sake of processes that close them.
+    // During a watch the order store puts a hold on every order, so that no process closes it. The watch ignores the
+    // hold, because it only records.
     order.hold = None;
     let facts = &mut order.facts;
     if facts.status == OrderStatus::Pending {

@@ -1,3 +1,6 @@
+//! Outcomes of the orders and timers of a batch. The resolver and `fire_timers` produce them; pipelines turn them into
+//! follow-up messages, and the metrics count them.
+
 use std::collections::HashMap;
 use std::time::Duration;
 

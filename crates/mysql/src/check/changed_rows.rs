@@ -1,4 +1,5 @@
-//! Rows that a close changes, before and after.
+//! Rows that a close changes, before and after. `overdue shop check` collects them during a trial close, which is
+//! rolled back, and shows them.
 
 use std::collections::BTreeMap;
 
@@ -37,7 +38,7 @@ pub enum RowChangeKind {
 /// Table whose rows are compared.
 #[derive(Debug, Clone)]
 struct Columns {
-    /// Expressions that return the columns as texts, with their names.
+    /// Name of each column, and the SQL that returns it as a text. `{}` in the SQL stands for the table's alias.
     texts: Vec<(String, String)>,
     /// Names of the columns of the primary key.
     key: Vec<String>,
@@ -50,7 +51,8 @@ type RowKey = (String, Vec<String>);
 #[derive(Default)]
 pub(super) struct ChangedRows {
     tables: BTreeMap<String, Columns>,
-    /// Rows in the order in which they were touched, with their columns before the first change.
+    /// Rows in the order in which they were touched: the key as texts, the key as values for queries, and the columns
+    /// before the first change (`None` for a new row).
     before: Vec<(RowKey, Vec<Value>, Option<Vec<Value>>)>,
     /// Changes of rows that cannot be found again: new ones whose key the server does not generate, and those of views.
     counted: Vec<RowChange>,

@@ -7,7 +7,8 @@ use super::report::Report;
 use crate::file::ShopFile;
 use crate::orders::ShopDatabase;
 
-/// Test in progress.
+/// State of one test of a shop file against its database. The other files of this folder add the parts of the test as
+/// methods. An order on trial is closed in a transaction that is rolled back.
 pub(super) struct Check<'a> {
     pub(super) connection: &'a mut MySqlConnection,
     pub(super) file: &'a ShopFile,

@@ -3,7 +3,8 @@ use std::fmt::Write as _;
 
 use crate::statement::{Statement, TableUse, quoted};
 
-/// Rights on tables that statements need.
+/// Rights that statements need, by database (`None` for that of the URL) and table. `overdue shop check` prints the
+/// missing ones as `grant` statements.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Grants(BTreeMap<(Option<String>, String), BTreeSet<&'static str>>);
 

@@ -1,3 +1,5 @@
+//! Chooses the orders that `overdue shop check` closes on trial, which means in a transaction that is rolled back.
+
 use std::collections::BTreeSet;
 
 use order::{OrderId, OrderStatus};

@@ -1,4 +1,5 @@
-//! Queries that read a whole table.
+//! Part of `overdue shop check` that has the server explain the queries of the shop file, and reports those that read a
+//! whole table.
 
 use order::OrderId;
 

@@ -7,7 +7,7 @@ use time::OffsetDateTime;
 use super::changed_rows::RowChange;
 use crate::orders::ShopOrder;
 
-/// Result of a test.
+/// Result of testing a shop file against its database, as `overdue shop check` prints it.
 #[derive(Debug, Clone, Default)]
 pub struct Report {
     /// Version of the server.
@@ -21,7 +21,7 @@ pub struct Report {
     pub trials: Vec<Trial>,
     /// Path of the file.
     file: String,
-    /// Object of all findings.
+    /// Description of the database, which every finding names as its object.
     database: String,
 }
 

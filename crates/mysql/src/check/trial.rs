@@ -1,3 +1,6 @@
+//! Trials of `overdue shop check`: an order is closed, or marked as paid, with the statements of the shop file in a
+//! transaction that is rolled back. The report gets the changed rows, or the fault.
+
 use std::collections::{BTreeSet, HashMap};
 
 use order::OrderId;

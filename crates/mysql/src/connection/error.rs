@@ -113,7 +113,7 @@ impl From<sqlx::Error> for ShopError {
             return Self::new(fault, text);
         };
         let advice = match server.number() {
-            // An anonymous user of this host comes before one who may come from anywhere.
+            // The server prefers an anonymous user of this host to a named user of any host (`%`).
             1045 => ": correct the password; if it is right, create the user for exactly this host",
             1044 => ": a user needs rights on its tables; for a start, `grant select on DATABASE.* to USER`",
             1298 => ": write an offset such as `+08:00`, or load the server's time zone tables",

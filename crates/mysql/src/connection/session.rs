@@ -1,3 +1,6 @@
+//! Session variables that each new connection to the shop's database gets, and the properties of the server on which
+//! they depend.
+
 use sqlx::mysql::MySqlConnection;
 
 use crate::statement::Query;
@@ -48,9 +51,10 @@ impl Server {
 }
 
 impl Session {
-    /// Prepares a new connection. The statements of a file mean the same on every server, whatever its defaults are. In
-    /// strict mode, a value that does not fit its column is an error; otherwise the server would store another one. A
-    /// closer that has vanished keeps its locks until `wait_timeout`.
+    /// Prepares a new connection, so that the statements of a file mean the same on every server, whatever its defaults
+    /// are. In strict mode, a value that does not fit its column is an error; otherwise the server would store another
+    /// one. The largest `sql_select_limit` turns that limit off. `wait_timeout` is short, because a process that
+    /// vanishes during a close keeps its locks until then.
     pub(super) async fn set_up(&self, connection: &mut MySqlConnection) -> Result<Server, sqlx::Error> {
         Query::new("set sql_mode = 'STRICT_TRANS_TABLES', sql_select_limit = 18446744073709551615")
             .execute(connection)

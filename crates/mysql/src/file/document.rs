@@ -1,4 +1,5 @@
-//! TOML of a shop file, with the place of each statement.
+//! TOML of a shop file as it is written, with the place of each statement for error messages. `docs/mysql.md` describes
+//! the keys; `ShopFile::parse` checks the values.
 
 use std::fmt;
 

@@ -88,8 +88,8 @@ impl ShopFile {
             unqueried_gateways: orders.unqueried_gateways,
         };
         let (id, table, close) = (&orders.id, &orders.table.text, document.close);
-        // It reads no other table: with REPEATABLE READ, that would fix the state that later queries see to the time
-        // before the lock.
+        // The locking query reads no other table: with REPEATABLE READ, that would fix the state that later queries see
+        // to the time before the lock.
         let lock = format!("select {0}\n from {table}\n where {0}\n in (:{ORDERS}) order by {0}\n for update", id.text);
         let lock = Statement::parse(&lock, id.line).map_err(|mistake| source.mistake(0, &mistake))?;
         Ok(Self {

@@ -1,3 +1,6 @@
+//! Turns the sections `[close]` and `[payment]` of a shop file into whole statements, which `orders/apply.rs` runs.
+//! `set` changes the order's own row, and each step changes other rows, such as stock or coupons.
+
 use toml::Spanned;
 
 use super::checks::check_expression;

@@ -5,7 +5,8 @@ use super::document::StepTable;
 use super::parts::{BadShopFile, Change, Step};
 use crate::statement::Statement;
 
-/// Text of a file, in which mistakes are located.
+/// Text of a shop file. It parses the SQL of single keys, and names file and line in each mistake. Positions are in
+/// bytes.
 pub(super) struct Source<'a> {
     pub(super) name: &'a str,
     pub(super) text: &'a str,

@@ -1,3 +1,6 @@
+//! Runs the statements of a shop file for a close or a payment. A settlement is the `set` for the orders' own rows, and
+//! its steps. A step queries rows, such as order items, and runs its changes, such as a stock update, for each.
+
 use std::time::Instant;
 
 use order::OrderId;
@@ -14,7 +17,7 @@ use crate::file::{Change, Settlement};
 use crate::statement::Statement;
 use crate::value::{Row, Value};
 
-/// Runs the statements of a close.
+/// Way to run the changes: `Runner` for real closes and payments, `TrialRunner` for `overdue shop check`.
 pub(crate) trait ChangeRunner {
     /// Returns the way in which the statements lock rows.
     fn locking(&self) -> Locking<'_> {

@@ -1,3 +1,7 @@
+//! Closes a batch of orders in the shop's tables, in small transactions (parts). A failed part is divided until the
+//! orders at fault stand alone. A revision is a text with all that decides a close; orders with a common trade form a
+//! group and share it (`groups.rs`).
+
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::time::{Duration, Instant};
 
@@ -49,7 +53,7 @@ const APART_MAX: Duration = Duration::from_secs(10);
 /// Number of failures after which a call ends if no order was closed.
 const FAILURES_MAX: usize = 4;
 
-/// Orders of a transaction, with the revisions that they share.
+/// Groups of one transaction, each as its revision and its orders.
 type Part<'a> = Vec<(&'a str, Vec<OrderId>)>;
 
 impl ShopDatabase {
@@ -128,6 +132,8 @@ impl ShopDatabase {
         results: &mut HashMap<OrderId, CloseResult>,
     ) -> Result<(OffsetDateTime, Instant), ShopError> {
         let (mut retries, mut conflicts, mut awaited) = (0, 0, None);
+        // An inner error of `closed` is a conflict, after which the transaction begins again. `awaited` is the row that
+        // caused it, for which the next transaction waits first.
         let (time, closed) = loop {
             let turn = self.turns.next().await;
             let closing = self.connections.call(async |connection| {

@@ -1,3 +1,6 @@
+//! Types of the shop's columns for ID and time of creation, which differ from shop to shop, and the SQL and values that
+//! depend on them.
+
 use order::OrderId;
 use sqlx::mysql::MySqlConnection;
 use sqlx::{AssertSqlSafe, Column as _, Executor as _, SqlSafeStr as _, Statement as _, TypeInfo as _};
@@ -85,6 +88,7 @@ impl Columns {
         let (seconds, milliseconds) = (since.unix_timestamp(), since.unix_timestamp() * 1000);
         match self.created {
             Created::Number => {
+                // The column may count seconds or milliseconds. Numbers of up to eleven digits are seconds.
                 let seconds = format!("({created}\n) between {seconds} and 99999999999");
                 query.text(&format!("({seconds} or ({created}\n) >= {milliseconds})"))
             }

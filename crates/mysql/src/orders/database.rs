@@ -17,7 +17,8 @@ use super::turns::Turns;
 use crate::connection::{Connections, ReadUrl, Server, ShopError, ShopFault, ShopUrl};
 use crate::file::{BadShopFile, PaymentRecord, ShopFile};
 
-/// Orders of a shop, as its file describes them.
+/// `ShopDatabase` is the entry to this crate: the connections to a shop's database, and the shop file with the SQL for
+/// its orders. Other files add the methods that close, pay, search and check.
 pub struct ShopDatabase {
     pub(crate) file: ShopFile,
     address: String,

@@ -10,8 +10,9 @@ use crate::connection::{Blame, HeldRow, ShopError, ShopFault};
 use crate::file::ShopFile;
 use crate::value::Row;
 
-/// Rows for which a close has waited in vain. Customers wait meanwhile for everything that the close has locked, so
-/// others do not wait for these rows at all for some time, and then before they lock anything else.
+/// Rows, such as the stock of a SKU, that another transaction kept locked until a close gave up waiting. While a close
+/// waits, customers wait for everything that it has locked. So for `HELD`, closes that need such a row fail at once;
+/// until `DOUBTFUL` has passed, they wait for it before they lock other rows than their orders.
 #[derive(Debug, Default)]
 pub(crate) struct HeldRows(Mutex<HashMap<HeldRow, Instant>>);
 
@@ -32,7 +33,8 @@ const HELD: Duration = Duration::from_secs(5);
 /// Time after which a row is forgotten.
 const DOUBTFUL: Duration = Duration::from_mins(1);
 
-/// Number of rows above which the whole table counts as locked.
+/// Number of held rows of one statement above which all of its rows count as held, because the whole table may be
+/// locked.
 const ROWS_MAX: usize = 2;
 
 impl HeldRows {

@@ -1,3 +1,6 @@
+//! Reads orders and their trades from the shop's tables with the SQL of the shop file, and interprets the rows. Loads,
+//! closes, the search and `overdue shop check` share these queries.
+
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use order::{Deadline, Money, OrderId, OrderStatus, is_currency};
@@ -99,7 +102,8 @@ async fn order_rows(
     rows.map_err(|error| schema.file.server_error(orders.table.line, error))
 }
 
-/// Returns the beginning of a query for rows that [`order_row`] interprets, up to `where`.
+/// Returns the beginning of a query for rows that `order_row` interprets, up to `where`. The columns are: 0 ID, 1
+/// waiting, 2 paid, 3 created, 4 minutes, 5 amount, 6 currency.
 pub(crate) fn select_orders(Schema { file, columns }: Schema<'_>) -> Query {
     let orders = &file.orders;
     Query::new(&format!(
@@ -115,7 +119,7 @@ pub(crate) fn select_orders(Schema { file, columns }: Schema<'_>) -> Query {
     ))
 }
 
-/// Interprets a row of an order. The error names the line of the file and the mistake.
+/// Interprets a row with the columns of `select_orders`. The error names the line of the file and the mistake.
 pub(crate) fn order_row(row: &Row, file: &ShopFile) -> Result<OrderRow, String> {
     let Orders { waiting, created, minutes, amount_minor, currency, .. } = &file.orders;
     let mistake = |statement: &Statement, text: &str| format!("{}: {text}", file.place(statement.line));

@@ -1,3 +1,5 @@
+//! Records a payment that the shop has missed in its tables, with the statements under `[payment]` in the shop file.
+
 use order::{OrderId, OrderStatus};
 use sqlx::Connection as _;
 use sqlx::mysql::MySqlConnection;

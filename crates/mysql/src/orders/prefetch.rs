@@ -1,3 +1,6 @@
+//! Reads the rows that closes need, such as order items, before their transactions begin. This concerns only scans:
+//! queries of the shop file that read a whole table, because it lacks an index.
+
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -27,8 +30,8 @@ impl ShopDatabase {
     }
 }
 
-/// Reads the rows that closes change for many orders at once, before their transactions. That concerns only queries
-/// without an index, which take as long for one order as for a thousand.
+/// Reader for one call of `close`. It reads for many orders at once, because a scan takes as long for one order as for
+/// a thousand.
 pub(super) struct Prefetch<'a> {
     database: &'a ShopDatabase,
     /// Queries without an index, as soon as they are known.

@@ -1,3 +1,6 @@
+//! Keeps closes from deadlocking with customers. With `Locking::Once`, a close waits for one row at most; if another is
+//! locked, that is a conflict, and `close.rs` begins the transaction again.
+
 use std::collections::HashSet;
 use std::time::Instant;
 
@@ -9,9 +12,8 @@ use crate::connection::{Blame, HeldRow, ShopError, ShopFault};
 use crate::file::ShopFile;
 use crate::statement::Query;
 
-/// Way in which a transaction locks the rows that customers change, too. A customer who holds one row may wait for
-/// another. If a close held that one and waited as well, the server would end one of the two transactions: that of the
-/// customer, which has changed less.
+/// Way in which a transaction locks the rows that customers change, too. If a close and a customer each waited for a
+/// row that the other holds, the server would roll back the customer's transaction, because it has changed less.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Locking<'a> {
     /// Each statement waits for its row.

@@ -7,7 +7,8 @@ use tokio::time::timeout;
 
 use super::prefetched_rows::{AGE_MAX, PrefetchedRows};
 
-/// Rows of orders that are about to close.
+/// Cache of the rows, such as order items, that `ShopDatabase::read_ahead` has read for orders that are about to close.
+/// The next closes take them from here instead of reading a whole table.
 #[derive(Default)]
 pub(super) struct RowsAhead {
     /// A running reading holds the lock.

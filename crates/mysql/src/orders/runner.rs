@@ -9,7 +9,8 @@ use crate::file::{Change, ShopFile};
 use crate::statement::Query;
 use crate::value::{Row, Value};
 
-/// Runs statements, and fails if one that must match a row matches none.
+/// `Runner` runs the changes of real closes and payments for `apply`. It fails if a statement under `must_change` in
+/// the shop file matches no row.
 pub(super) struct Runner<'a> {
     pub(super) file: &'a ShopFile,
     pub(super) locking: Locking<'a>,

@@ -1,5 +1,6 @@
-//! Queries for rows that have no index. They read their table in ranges of its primary key, because a server with few
-//! cores lets customers wait for milliseconds while one long query runs.
+//! Scans: `rows` queries of the shop file's close steps that read a whole table, because it lacks an index. `prefetch`
+//! runs them in ranges of the primary key, because a server with few cores lets customers wait for milliseconds while
+//! one long query runs.
 
 use std::collections::HashMap;
 use std::ops::RangeInclusive;
@@ -49,8 +50,8 @@ impl<'a> Scan<'a> {
         Ok(scans)
     }
 
-    /// Returns the rows of these orders. The transaction must have one snapshot for all of its queries: otherwise a
-    /// line that is replaced meanwhile could count twice.
+    /// Returns the rows of these orders. The transaction must have one snapshot for all of its queries: otherwise an
+    /// order item that is replaced meanwhile could count twice.
     pub(super) async fn read(
         &self,
         transaction: &mut MySqlConnection,

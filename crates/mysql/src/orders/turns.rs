@@ -7,8 +7,9 @@ use tokio::time::timeout;
 
 use crate::statement::Query;
 
-/// Turns that closes take. Two at once would close a burst faster, but leave less of the server to customers, and they
-/// would meet each other's rows all the time.
+/// `Turns` lets one close at a time work in the shop's database: by a mutex within the process, and after a conflict
+/// also by a named lock of the server. Two at once would close a burst faster, but leave less of the server to
+/// customers, and they would often need the same rows.
 #[derive(Default)]
 pub(super) struct Turns {
     /// Held by the close that changes rows or reads a whole table.

@@ -1,4 +1,5 @@
-//! Values with which the statements of a close run.
+//! Values with which the statements of a close run. A step of the shop file queries rows, such as order items, and runs
+//! each of its changes once per row, with the row's columns as parameters such as `:sku`.
 
 use crate::connection::{HeldRow, ShopError, ShopFault};
 use crate::file::{Change, Step};

@@ -54,7 +54,7 @@ fn is_fault_of_row<T>(result: &Result<T, ShopError>) -> bool {
     matches!(result, Err(error) if error.fault == ShopFault::Refused)
 }
 
-/// As [`crate::orders::select_orders`], but the terms of the orders are left out.
+/// As `select_orders`, but only the ID is read. The other columns are constants: waiting, not paid, and no terms.
 fn select_ids(Schema { file, .. }: Schema<'_>) -> Query {
     let (id, table) = (&file.orders.id.text, &file.orders.table.text);
     Query::new(&format!("select {id}\n, 1, 0, null, null, null, null from {table}\n where "))
@@ -69,7 +69,7 @@ fn found(row: &Row, file: &ShopFile) -> Option<FoundOrder> {
             let terms = OrderTerms { created_at: order.created_at, deadline: order.deadline, amount: order.amount };
             Some(FoundOrder { id, terms: Some(terms) })
         }
-        // A cart may lack an amount. It is no order yet.
+        // Column 1 is `waiting`. A row that does not wait may be incomplete, as a cart without an amount is.
         Err(_) if row.at(1).integer() != Some(1) => None,
         Err(_) => Some(FoundOrder { id, terms: None }),
     }

@@ -1,3 +1,6 @@
+//! Polls the shop's table for new orders, for the search in the crate `remote`: by ID if the server generates ascending
+//! IDs, otherwise by time of creation.
+
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
@@ -25,6 +28,7 @@ pub struct NewOrders {
 #[derive(Debug, Clone)]
 enum Cursor {
     /// The server generates ascending IDs. An ID appears when its transaction commits, so a later one may come first.
+    /// `skipped` has the IDs below `last` that have not appeared, with the time since which they are missing.
     Ids { last: u64, skipped: BTreeMap<u64, Instant> },
     /// IDs do not ascend, and rows are found by their time of creation.
     Times { last: OffsetDateTime },
@@ -211,7 +215,8 @@ impl ShopDatabase {
     ) -> Result<Vec<Row>, ShopError> {
         columns.add_created_since(&self.file.orders.created, *last - COMMIT_MAX, &mut query);
         let rows = query.rows(connection).await?;
-        // A shop may write times of the future.
+        // Column 3 is the time of creation. The cursor stops at the present, because a shop may write times of the
+        // future.
         let newest = rows.iter().filter_map(|row| row.at(3).instant()).max();
         *last = newest.map_or(*last, |newest| newest.max(*last)).min(now(connection).await?);
         Ok(rows)

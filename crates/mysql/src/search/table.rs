@@ -1,3 +1,5 @@
+//! Access to the shop's table of orders for the searches in this folder.
+
 use sqlx::mysql::MySqlConnection;
 
 use crate::connection::{ShopError, ShopFault};

@@ -1,3 +1,6 @@
+//! Finds waiting orders for the search in the crate `remote`: in the whole table, which is read in parts by ID, or
+//! among given IDs.
+
 use std::collections::HashSet;
 
 use order::OrderId;

@@ -1,5 +1,6 @@
-//! Start of a file for an unknown shop. Everything that its tables do not show is left open as `…`, which
-//! `overdue shop check` reports.
+//! Draft of a shop file for an unknown shop, for `overdue shop init`. The tables of orders, order lines and stock are
+//! guessed from their names and columns. Everything that the tables do not show is left open as `…`, which `overdue
+//! shop check` reports.
 
 use super::tables::{Column, Tables};
 
@@ -37,6 +38,8 @@ const OPEN: &str = "…";
 
 impl<'a> Guess<'a> {
     pub(super) fn new(tables: &'a Tables) -> Self {
+        // The table with the highest score wins, and among equals the one with the shortest name. A score of 0 excludes
+        // a table.
         let best = |score: &dyn Fn(&Table<'_>) -> usize| {
             let tables = tables.iter().map(|(name, columns)| Table { name, columns });
             let scored = tables.map(|table| (score(&table), table)).filter(|(score, _)| *score > 0);

@@ -1,3 +1,5 @@
+//! Reads the tables and columns of the shop's database, from which `overdue shop init` recognises or guesses the shop.
+
 use std::collections::BTreeMap;
 
 use sqlx::mysql::MySqlConnection;

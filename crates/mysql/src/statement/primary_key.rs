@@ -1,3 +1,6 @@
+//! Finds a table's primary key in `information_schema`. Only statements on a table with an integer key are combined
+//! (`KeyedUpdate`) or divided into ranges (`RangedSelect`).
+
 use sqlx::mysql::MySqlConnection;
 
 use super::{Query, TableUse};

@@ -1,3 +1,6 @@
+//! Builds and runs statements for the shop's database. Their SQL comes from the shop file, so it is put together at run
+//! time; values are kept apart from the text.
+
 use std::ops::Range;
 
 use futures_util::StreamExt as _;

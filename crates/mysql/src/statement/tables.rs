@@ -1,3 +1,6 @@
+//! Finds the tables that a statement of the shop file reads or changes, from its tokens and without a full SQL parser.
+//! The checks of rights and engines use them, and so do the queries that lock or show the changed rows.
+
 use std::ops::Range;
 
 use super::tokens::TokenKind;
@@ -45,6 +48,7 @@ impl Statement {
         while let Some(token) = self.tokens.get(position) {
             position += 1;
             let follows = |word: &str| position >= 2 && self.tokens[position - 2].is_word(word);
+            // `Some` means that a table follows, and `Some(true)` that more may follow after commas.
             let starts = match &token.kind {
                 TokenKind::Word(word) => match word.to_lowercase().as_str() {
                     "from" => Some(true),

@@ -91,7 +91,7 @@ impl Transaction {
             paid_at: instant(self.success_time.as_deref())?,
             amount: self.amount.map(|amount| Money { minor: amount.total, currency: amount.currency }),
             combined: false,
-            // The state is `REFUND` as soon as any part was refunded.
+            // No amount is needed, because the state is `REFUND` as soon as any part was refunded.
             refunded_minor: 0,
             discrepancy,
             said: signed_body.to_vec(),

@@ -82,6 +82,7 @@ impl RemoteStore {
         replies.extend(unrecorded.into_iter().map(|id| (id, ItemReply::Changed)));
         // The error makes the caller repeat the batch, which returns `done` again for these orders.
         partial_failure.map_or(Ok(()), Err)?;
+        // `with_groups` has appended the orders that close together with these. The caller expects no reply for them.
         for other in &all[unchanged.len()..] {
             replies.remove(&other.id);
         }

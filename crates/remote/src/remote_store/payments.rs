@@ -38,6 +38,7 @@ impl RemoteStore {
             let revivable = self.table.accepting_late(&to_report).await?;
             let Settled { now, verdicts, partial_failure } = self.report_payments(&to_report, &revivable, by).await?;
             time = ServerTime::from(now);
+            // Each payment to record, with the status in which it has found its order.
             let mut found = Vec::new();
             for payment in &to_report {
                 match verdicts.get(&payment.id) {

@@ -9,7 +9,8 @@ use time::OffsetDateTime;
 use crate::RemoteStore;
 use crate::tables::pending_order;
 
-/// Records orders that the search has found.
+/// `Intake` copies the orders that the search has found in the shop's tables into Overdue's table, and arms them.
+/// During a watch it writes them into the record of the watch instead.
 pub(super) struct Intake {
     pub(super) database: Arc<ShopDatabase>,
     pub(super) store: RemoteStore,
@@ -57,7 +58,7 @@ impl Intake {
                 Some(_) => changed.push(id),
             }
         }
-        // A search by IDs finds fewer, so its position is stored together with all of its orders.
+        // The position is stored with the last part, after all other orders. A poll by IDs usually fits into that part.
         let (earlier, last) = new.split_at(new.len().saturating_sub(RECORD_MAX));
         for part in earlier.chunks(RECORD_MAX) {
             self.record.record(part, None).await?;
@@ -88,6 +89,7 @@ fn remote_order(id: OrderId, terms: Option<OrderTerms>) -> RemoteOrder {
             amount: Money { minor: 0, currency: "CNY".to_owned() },
         }
     });
+    // The gateway `none` means that no gateway is queried.
     let payment = RemotePayment { gateway: "none".to_owned(), trade_no: None, prepay: Prepay::None, begun_at: None };
     RemoteOrder {
         id,

@@ -30,7 +30,8 @@ pub struct OrderSearch {
     warnings: Throttle,
 }
 
-/// Share of a core that each part of the search may take from the shop's database, as its reciprocal.
+/// Pause of each part of the search, as a multiple of the time that its queries took. It limits the load on the shop's
+/// database.
 const REST_FACTOR: u32 = 200;
 
 /// Time between two attempts to become the leader, or to reach a server that is unavailable.

@@ -1,3 +1,6 @@
+//! Part of the search that polls the shop's table for new orders. Its position is stored in Overdue's database, so that
+//! the next leader continues there.
+
 use std::time::{Duration, Instant};
 
 use mysql::{NewOrders, ShopError};

@@ -1,3 +1,6 @@
+//! Part of the search that finds orders which the shop has paid, cancelled or extended, and loads them into Overdue's
+//! copy.
+
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 

@@ -1,3 +1,6 @@
+//! Part of the search that reads the shop's whole table, for waiting orders that the poll for new ones misses. Old
+//! orders, which were overdue before Overdue took over, are only counted: an operator decides whether they close.
+
 use std::time::{Duration, Instant};
 
 use mysql::{FoundOrders, TablePart};

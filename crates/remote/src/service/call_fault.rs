@@ -1,6 +1,6 @@
 use store::StoreError;
 
-/// Failure of a call.
+/// Failure of an HTTP call to the shop's order service.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CallFault {
     /// The service is not available now. The call may or may not have taken effect.

@@ -1,4 +1,5 @@
-//! JSON bodies of the contract `orders/1`.
+//! JSON bodies of the contract `orders/1`: the HTTP interface of a shop's order service, which
+//! `docs/order-service.openapi.json` describes.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

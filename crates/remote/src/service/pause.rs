@@ -6,7 +6,7 @@ use http::header::RETRY_AFTER;
 
 use crate::service::call_fault::CallFault;
 
-/// Pause that the service has requested.
+/// End of the pause that the shop's service has requested by `Retry-After`. Until then, calls fail without being sent.
 #[derive(Default)]
 pub(crate) struct Pause(Mutex<Option<Instant>>);
 

@@ -1,3 +1,7 @@
+//! Client for a shop's order service: it limits simultaneous calls, divides batches into parts, and caches the
+//! service's description. `signed_client` sends each request. Notes are optional reports to the service about unpaid
+//! trades.
+
 use std::time::{Duration, Instant};
 
 use futures_util::future::BoxFuture;
@@ -164,6 +168,7 @@ impl ShopService {
         read: fn(Value) -> Result<T, String>,
     ) -> Result<(OffsetDateTime, Verdicts<T>, Option<CallFault>), CallFault> {
         let items_max = self.described().await?.items_max.clamp(1, ITEMS_MAX);
+        // The 1024 bytes leave room for the JSON around the items.
         let parts = cut(items, items_max, BODY_BYTES_MAX - 1024);
         let calls = parts.into_iter().map(async |part| {
             let ids: Vec<OrderId> = part.iter().map(|item| item.id.clone()).collect();

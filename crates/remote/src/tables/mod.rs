@@ -1,4 +1,5 @@
-//! Shop whose orders are in its own MySQL or MariaDB.
+//! Shop whose orders are in its own MySQL or MariaDB. `ShopTables` adapts the crate `mysql`, which runs the SQL of the
+//! shop file, to the trait `Shop`.
 
 mod payments;
 mod read_ahead;
@@ -165,6 +166,7 @@ fn reported(order: ShopOrder, gateways: &HashSet<String>) -> ReportedOrder {
     let known = order.trades.into_iter().filter(|trade| gateways.contains(&trade.gateway));
     let mut payments: Vec<RemotePayment> = known.map(|trade| payment(trade.gateway, Some(trade.trade_no))).collect();
     if payments.is_empty() {
+        // The gateway `none` means that no gateway is queried.
         payments.push(payment("none".to_owned(), None));
     }
     ReportedOrder {

@@ -6,8 +6,9 @@ use store::{ServerTime, ShopSearch, StoreError};
 use time::{Duration, OffsetDateTime};
 use tokio::sync::Mutex;
 
-/// Has the rows of the next due orders read shortly before their deadline. A query without an index then does not delay
-/// their close, and serves several batches. Closes do not depend on it: they read whatever is missing.
+/// `ReadAhead` has the rows that closes will change, such as order items, read from the shop's database shortly before
+/// the deadline. A query without an index then does not delay the close, and serves several batches. Closes do not
+/// depend on it: they read whatever is missing.
 #[derive(Clone)]
 pub(super) struct ReadAhead {
     database: Arc<ShopDatabase>,

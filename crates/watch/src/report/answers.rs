@@ -6,7 +6,7 @@ use time::OffsetDateTime;
 use super::pending_orders::PendingOrders;
 use super::stock_sample::StockSample;
 
-/// Answers to the questions of a shop that has let Overdue watch.
+/// Result of a watch, from which a shop decides whether to switch over, that is, to let Overdue close its orders.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct Report {
     /// Start and end of the watch.

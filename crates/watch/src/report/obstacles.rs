@@ -1,4 +1,4 @@
-//! Facts of a report that speak against switching over.
+//! Facts of the watch's report that speak against switching over, that is, against letting Overdue close orders.
 
 use finding::Finding;
 use store::{Comparison, KnownTrades, OrderGroup};

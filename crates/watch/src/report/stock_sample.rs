@@ -1,3 +1,5 @@
+//! Part of the watch's report that shows for a few orders how a close would change the stock, without changing it.
+
 use database::Client;
 use finding::Finding;
 use mysql::{RowChange, RowChangeKind, ShopDatabase};

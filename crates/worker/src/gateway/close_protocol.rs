@@ -1,4 +1,6 @@
 //! The close protocol at a gateway: query a trade, close it if it is unpaid, and confirm that it is closed.
+//! `order::next_step` chooses each call, and this file makes it. The result is a verdict, such as paid, unpaid, or
+//! `Held`: the gateway is unavailable for every order, so the order waits without using an attempt.
 
 use std::time::{Duration, Instant};
 
@@ -31,8 +33,9 @@ pub(crate) async fn run_close_protocol(client: &GatewayClient, query: TradeQuery
     let started_at = Instant::now();
     let mut delays = TRIES.delays();
     let mut payment = payment.clone();
-    // The shop's record does not show that the trade exists if it comes late, or if it belongs to another trade of the
-    // order: a shop may mark all of them as created at once.
+    // The shop's record `Created` does not prove that the trade exists if the gateway creates trades only when the
+    // customer opens them, or if it has reported another trade of the order: a shop may mark all of them as created at
+    // once.
     if payment.prepay == Prepay::Created && !query.is_seen && (query.is_other_seen || client.gateway.has_late_trades())
     {
         payment.prepay = Prepay::Attempted;
@@ -61,6 +64,7 @@ pub(crate) async fn run_close_protocol(client: &GatewayClient, query: TradeQuery
     }
 }
 
+/// Makes the calls of one try. Sets `exists` as soon as the gateway reports the trade, even if a later call fails.
 async fn take_steps(
     client: &GatewayClient,
     TradeQuery { id: order, closes, .. }: &TradeQuery,

@@ -59,8 +59,8 @@ struct Pause {
 /// Back-off for a gateway that limits requests.
 const PAUSES: Policy = Policy { initial: Duration::from_secs(1), max: Duration::from_secs(30) };
 
-/// Maximum number of calls that leave at the same moment if their rate is limited. Gateways reject a second's calls at
-/// once.
+/// Maximum number of calls that leave at the same moment if their rate is limited. Gateways reject calls if a whole
+/// second's quota arrives at once.
 const BURST: NonZeroU32 = NonZeroU32::new(10).unwrap();
 
 impl GatewayClient {

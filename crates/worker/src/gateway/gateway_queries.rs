@@ -83,7 +83,8 @@ impl<'a> GatewayQueries<'a> {
         Ok(answers)
     }
 
-    /// Ends all queries in flight. Their orders are held, and queried again with a later batch.
+    /// Ends all queries in flight. Their orders get the verdict `Held`: they use no attempt, and are queried again with
+    /// a later batch.
     fn give_up(&mut self) -> Vec<TradeAnswer> {
         self.in_flight = JoinSet::new();
         let too_slow = || Verdict::Held("the gateway was too slow to be queried about this order in time".to_owned());

@@ -27,7 +27,7 @@ struct Account {
     /// Name of the gateway, without that of the account.
     gateway: String,
     client: Arc<dyn PaymentGateway>,
-    /// True if another account is to be the present one.
+    /// True if the account only answers for trades that began there, and another one takes the new trades.
     is_previous: bool,
 }
 
@@ -40,8 +40,8 @@ struct Routes {
 }
 
 impl Gateways {
-    /// Returns an empty set of gateways: orders are settled by their own status. Orders with a payment at a gateway are
-    /// held.
+    /// Returns an empty set of gateways: orders are settled by their own status. Orders with a payment at a gateway
+    /// stay open and are retried.
     #[must_use]
     pub fn none() -> Self {
         Self::new(HashMap::new(), GatewaySettings::default())
@@ -72,8 +72,9 @@ impl Gateways {
         gateways
     }
 
-    /// Assigns each registered account to the client that has its settings. If another account than that of this
-    /// process is registered for a gateway, nothing is queried there. `places` are those of the database.
+    /// Assigns each account that is registered in the database to the client that has its settings. If another account
+    /// than that of this process is registered for a gateway, nothing is queried there. `places` identify the database,
+    /// so that a copy of it does not use the accounts of the original.
     pub fn assign(&self, registered: &[RegisteredGateway], places: &[TablePlace]) {
         let before = self.routes().clone();
         let mut routes = Routes { clients: before.clients.clone(), gone: HashSet::new() };

@@ -1,5 +1,6 @@
-//! Calls about refunds. Their number follows from order and transaction, but earlier versions derived it from the order
-//! alone. Refunds keep the number under which they were requested, and a restored database may have lost some of them.
+//! Calls to a gateway about refunds. A refund has one of two numbers: its own, which follows from order and
+//! transaction, or the earlier number, which follows from the order alone. Both are tried, because a refund keeps the
+//! number under which it was requested, and a restored database may lack that refund.
 
 use order::{OrderId, Trade, TradeState};
 use payment::{GatewayFault, Refund, RefundRequest, RefundState, earlier_refund_no, refund_no};

@@ -1,3 +1,6 @@
+//! Input and result of the close protocol for one trade, as the resolver keeps them during a batch. The verdict is the
+//! protocol's conclusion, such as paid or unpaid. A note is a fact about an unpaid trade that the order store records.
+
 use std::collections::{HashMap, HashSet};
 
 use order::{

@@ -1,3 +1,6 @@
+//! Notifications: the HTTP requests by which a gateway reports a payment or a refund. To credit a trade is to record
+//! its payment for its order. Money that fits no order is recorded for an operator.
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -300,9 +303,9 @@ impl Notifications {
 /// Notification with the client that has accepted it.
 type Parsed = (Arc<GatewayClient>, Notification);
 
-/// Returns the notification as each account reads it that accepts it, but at least one. An account does not accept the
-/// notification of another one, unless none does better. The limits for calls do not apply, because the gateway is
-/// called only for new certificates.
+/// Parses the notification with the client of each account, and returns at least one result. A result whose trade
+/// belongs to another merchant or application is returned only if there is no other. The limits for calls do not apply,
+/// because the gateway is called only for new certificates.
 async fn parse_notification(
     clients: &[Arc<GatewayClient>],
     headers: &HeaderMap,

@@ -17,7 +17,7 @@ use crate::resolve::shared_store::SharedStore;
 /// claimed with a lease.
 pub struct Refunder {
     refunds: Refunds,
-    /// Orders, which the shop may have marked as paid since.
+    /// Order store, for the check whether the shop has marked an order as paid after its close.
     store: SharedStore,
     gateways: Gateways,
 }
@@ -85,6 +85,7 @@ impl Refunder {
                 None => due.reason.clone(),
             },
         };
+        // The payment is kept if the order is paid with it after all. No refund is requested then.
         let is_kept = match due.step {
             RefundStep::Request if due.is_late && !due.is_kept => {
                 match self.store.store.is_paid_after_close(&due.order_id).await {

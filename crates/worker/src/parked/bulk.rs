@@ -132,8 +132,8 @@ async fn publish(
     (published, results.into_iter().find_map(Result::err))
 }
 
-/// Moves parked messages from one state to another and returns their number. After an error, `progress` has the number
-/// of messages that were handled.
+/// Moves parked messages from the first of `states` to the second, and returns their number. After an error, `progress`
+/// has the number of messages that were handled.
 pub async fn move_parked(
     table: &ParkedTable,
     selection: &ParkedSelection,

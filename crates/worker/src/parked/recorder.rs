@@ -61,8 +61,8 @@ impl ParkedRecorder {
         self.publisher.close().await;
     }
 
-    /// Records the messages that are in the queue now. Commands call it, because no worker may be running. After an
-    /// error, messages that were not recorded stay in the queue.
+    /// Records the messages that are in the queue now. Commands of the command line call it, because a worker may not
+    /// be running. After an error, messages that were not recorded stay in the queue.
     pub async fn record_waiting(mut self) -> Result<(), String> {
         let broker = self.broker.clone();
         let open = async || ParkedQueue::open(&broker).await.map_err(|error| error.to_string());

@@ -1,3 +1,6 @@
+//! Steps 4 to 7 of the path of an order, for one batch. `session_loop` passes in the received messages, and
+//! acknowledges those that are returned. Follow-up messages carry the orders that need more work later.
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -41,7 +44,7 @@ pub(crate) struct Limits {
     /// Number of orders at which a batch is complete.
     pub(crate) orders_max: usize,
     pub(crate) prefetch_max: u16,
-    /// Prefetch after the broker has taken unacknowledged messages for lost: at most one batch.
+    /// Prefetch after the broker's `consumer_timeout` has ended a session: at most one batch.
     pub(crate) prefetch_hurried: u16,
     /// Orders that return to a lane may share a message if they are due within this time of each other.
     pub(crate) window: Duration,

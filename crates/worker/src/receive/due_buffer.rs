@@ -70,8 +70,8 @@ pub(crate) struct BufferedOrder {
     message: Arc<TimeoutMessage>,
 }
 
-/// Access of one session to the buffer. Dropping it removes the session's messages, because the broker delivers them
-/// again after the session has ended.
+/// Access of one session, which is one subscription of a pipeline, to the buffer. Dropping it removes the session's
+/// messages, because the broker delivers them again after the session has ended.
 pub(crate) struct SessionBuffer {
     buffer: DueBuffer,
     session: u64,

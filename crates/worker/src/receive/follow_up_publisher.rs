@@ -1,3 +1,6 @@
+//! Follow-up messages carry the orders of a batch that need more work: a further wait, a query to a gateway, a retry,
+//! or an operator. `follow_ups` composes them; this file chooses their lanes and publishes them.
+
 use std::collections::HashMap;
 use std::time::Duration;
 
@@ -65,7 +68,7 @@ impl FollowUpPublisher {
         Ok(())
     }
 
-    /// Records the next step of these orders in the trail.
+    /// Records in the step log, which operators read per order, where these orders have gone.
     fn record(&self, follow_up: &FollowUp<'_>) {
         let record = |orders: &[&TimeoutId], detail: &str| {
             self.step_log.record(OrderStep::Forwarded, "worker", orders.iter().map(|id| id.as_str()), detail);

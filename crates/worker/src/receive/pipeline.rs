@@ -1,3 +1,7 @@
+//! A pipeline is one task of the worker. Its session is one subscription to a due queue, and `session_loop` does the
+//! work within it. After a session broke, the next takes one message at a time: this is single mode, which
+//! `poison_guard` explains.
+
 use broker::{Broker, BrokerError, Session};
 use order::Shard;
 use retry::Policy;
@@ -12,7 +16,7 @@ use crate::call::retry_until::SHORT_BACK_OFF;
 pub(crate) struct Pipeline {
     pub(crate) broker: Broker,
     pub(crate) shard: Shard,
-    /// True if the queue holds messages of foreign publishers.
+    /// True if the queue holds messages of foreign publishers: programs other than Overdue, such as a shop.
     pub(crate) is_foreign: bool,
     pub(crate) receipts: ReceiptLog,
     pub(crate) processor: BatchProcessor,

@@ -3,7 +3,8 @@ use order::TimeoutId;
 use store::{OrderStep, StepLog};
 use trace::Throttle;
 
-/// Records received messages in the trail of their orders, and warns of publishers that make orders late.
+/// Records the arrival of a pipeline's messages in the step log, which operators read per order, and warns of
+/// publishers that make orders late.
 pub(crate) struct ReceiptLog {
     step_log: StepLog,
     warnings: Throttle,
@@ -39,6 +40,7 @@ impl ReceiptLog {
         let Ok(content) = &message.content else { return };
         let attempts = message.attempts().made;
         let lane = message.lane();
+        // A message has passed no lane if its routing key begins with `now`, or is the name of a due queue.
         let is_lane = lane != "now" && !lane.starts_with("overdue");
         let mut detail =
             if is_lane { format!("from lane {lane}") } else { "sent directly to the due queue".to_owned() };

@@ -1,3 +1,6 @@
+//! The loop of a pipeline during one session, which is one subscription to a due queue. A suspect is a message that was
+//! delivered several times, and in single mode a session takes one message at a time; `poison_guard` explains both.
+
 use std::time::Duration;
 
 use broker::{Session, SessionEnd, TimeoutMessage};

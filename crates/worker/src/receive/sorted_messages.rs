@@ -24,7 +24,8 @@ pub(crate) struct SortedMessages {
 pub(crate) enum BufferLimit {
     /// Buffers messages that are due within this time.
     DueWithin(Duration),
-    /// Buffers nothing. In single mode a buffered message would block all messages behind it.
+    /// Buffers nothing. While a session takes one message at a time (see `poison_guard`), a buffered message would
+    /// block all messages behind it.
     Nothing,
 }
 

@@ -1,3 +1,6 @@
+//! Two loops that add rows to the table of reminders. `ahead` moves through the pending orders by deadline, a little
+//! ahead of the clock. `behind` starts over each time, and finds the orders that `ahead` had already passed.
+
 use std::time::{Duration, Instant};
 
 use order::ReminderTimes;
@@ -38,7 +41,7 @@ pub(super) async fn behind(reminders: &Reminders, times: &ReminderTimes) {
             Ok(())
         };
         let found = found.await;
-        // The wait for a server that is down is no work.
+        // A failure does not lengthen the pause, because its time may have been spent waiting for the server.
         took = if found.is_ok() { begun.elapsed() } else { Duration::ZERO };
         warn(found, &warnings);
     }
@@ -50,7 +53,8 @@ fn searches(times: &ReminderTimes) -> Vec<ReminderSearch> {
 }
 
 async fn find(reminders: &Reminders, searches: &mut [ReminderSearch]) -> Result<(), StoreError> {
-    // By a wrong clock, a search would skip orders, and reminders that were sent could be forgotten.
+    // This call is made only because it fails if the clocks differ. By a wrong clock, a search would skip orders, and
+    // reminders that were sent could be forgotten.
     reminders.next_attempt_in().await?;
     for search in searches {
         while reminders.find_by_time(search).await? {}

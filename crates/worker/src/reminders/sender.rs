@@ -27,7 +27,8 @@ const CLAIM_MAX: i64 = 512;
 const LEASE: Duration = Duration::from_secs(20);
 const QUERIES_MAX: Duration = Duration::from_secs(10);
 
-/// Number of orders whose gateways are queried at the same time. Closes keep the other calls.
+/// Number of orders whose gateways are queried at the same time. It is low, so that most of a gateway's simultaneous
+/// calls remain for closes.
 const ORDERS_IN_FLIGHT: usize = 16;
 
 impl ReminderSender {
@@ -92,6 +93,7 @@ impl ReminderSender {
         trades: Vec<&PaymentFacts>,
         until: Instant,
     ) -> (&'r DueReminder, ReminderAction) {
+        // The greatest action of all trades counts: `Skip` before `Retry` before `Send`.
         let mut action = ReminderAction::Send;
         for trade in trades {
             let client = self.gateways.client(&trade.gateway).filter(|_| Instant::now() < until);

@@ -1,4 +1,5 @@
-//! Decisions about loaded orders. Nothing here makes calls: the same orders, answers and time give the same plan.
+//! Decisions about loaded orders: `order::decide` chooses the action for each, and the plan collects them into lists
+//! that the resolver carries out. Nothing here makes calls: the same orders, answers and time give the same plan.
 
 mod trade_rules;
 
@@ -92,6 +93,8 @@ impl PlanRules {
         plan: &mut Plan,
     ) {
         let id = order.id;
+        // A hold keeps an old order open for an operator. A message closes an order that was overdue before Overdue
+        // first ran, but not one that was long overdue at the switch from watching to closing.
         let is_held = |hold| hold == Hold::Switch || !self.source.is_queue();
         if loaded.and_then(|loaded| loaded.hold).is_some_and(is_held) {
             plan.end(id, Outcome::Unchanged);

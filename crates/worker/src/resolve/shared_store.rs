@@ -9,8 +9,8 @@ use crate::call::failure_history::{FailureHistory, Problem, ReadinessCheck};
 use crate::call::isolate_failures::is_about_orders;
 use crate::gateway::trade_answer::payment_of;
 
-/// `SharedStore` is the order store with the failure history of this process. All parts that settle orders use copies,
-/// which share the history.
+/// `SharedStore` is the order store with the failure history of this process, which shows whether a single order or the
+/// database is at fault. All parts that settle orders use copies, which share the history.
 #[derive(Clone)]
 pub struct SharedStore {
     pub(crate) store: Arc<dyn OrderStore>,

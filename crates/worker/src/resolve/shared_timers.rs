@@ -16,8 +16,8 @@ use crate::call::isolate_failures::FailureIsolator;
 use crate::call::retry_until::{Interrupted, RetryUntil};
 use crate::metrics::WorkerMetrics;
 
-/// `SharedTimers` is the table of timers with the failure history of this process. All parts that fire timers use
-/// copies, which share the history.
+/// `SharedTimers` is the table of timers with the failure history of this process, which shows whether a single timer
+/// or the database is at fault. All parts that fire timers use copies, which share the history.
 #[derive(Clone)]
 pub struct SharedTimers {
     pub(crate) timers: Timers,

@@ -13,8 +13,8 @@ use crate::resolve::handler::{Context, Handler};
 use crate::resolve::resolver::Resolver;
 use crate::resolve::shared_store::SharedStore;
 
-/// `GatewaySweep` settles orders whose gateways must be queried. It runs beside the rounds, so that a slow gateway
-/// delays no other order.
+/// `GatewaySweep` settles the orders that `OrderSweep` hands over because their gateways must be queried. It works in
+/// tasks of its own, beside the rounds of the sweep, so that a slow gateway delays no other order.
 pub(crate) struct GatewaySweep {
     resolver: Arc<Resolver>,
     context: Context,

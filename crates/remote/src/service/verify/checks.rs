@@ -1,3 +1,6 @@
+//! The checks of `overdue shop verify`. The table in `all` states the rule that each function tests. A probe is an
+//! order that the service creates for a check; `is` fails unless a value is among the expected ones.
+
 use std::time::Duration;
 
 use futures_util::FutureExt;
@@ -13,7 +16,8 @@ use super::together::{
 };
 use crate::shop::LoadResult;
 
-/// Name, required feature, run and rule of a check.
+/// A check: its name, the feature that the service must offer for it (empty for none), the future that runs it, and the
+/// rule that it tests.
 type Entry<'a> = (&'static str, &'static str, BoxFuture<'a, Result<(), String>>, &'static str);
 
 /// Returns all checks. None begins before it is awaited.

@@ -43,6 +43,7 @@ pub async fn verify(settings: &ShopServiceSettings, environment: &Environment) -
     checks.extend(signature_checks(&caller, &Method::POST, "/describe", b"{}", 207).await);
     let probes = Probes { caller, run: environment.nonce.next()[..12].to_owned(), items_max, clock_ahead };
     let offers = |feature: &str| features.iter().any(|offered| offered == feature);
+    // Each call has the feature that it needs (empty for none), its path, and a body that changes nothing.
     let calls = [
         ("", "/orders/load", json!({ "ids": [], "probe": true })),
         ("", "/orders/settle", json!({ "items": [] })),

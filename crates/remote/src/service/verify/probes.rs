@@ -184,7 +184,8 @@ pub(super) fn same(before: &Probe, after: &Probe) -> Result<(), String> {
     if before == after { Ok(()) } else { Err(format!("the order was {before:?} and is {after:?}")) }
 }
 
-/// Checks that this number of items has moved from the reserved to the available stock.
+/// Checks that this number of items has moved from the reserved to the available stock. `before` and `after` are pairs
+/// of available and reserved stock.
 pub(super) fn released(before: (i64, i64), after: (i64, i64), count: i64) -> Result<(), String> {
     let expected = (before.0 + count, before.1 - count);
     if after == expected {

@@ -1,4 +1,5 @@
-//! Checks with many orders, or with many calls at the same time.
+//! Checks of `overdue shop verify` with many orders, or with many calls at the same time. The table in `checks.rs`
+//! states the rule that each function tests.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,3 +1,7 @@
+//! Part of the plan that follows up the trades of ended orders, because a customer may still pay a trade that its
+//! gateway did not find. A note is a fact about a trade that the order store records; a recheck is a later query that a
+//! message schedules.
+
 use std::time::Duration;
 
 use order::{Attempts, Deadline, OrderFacts, OrderId, Prepay, Verdict};
@@ -40,7 +44,7 @@ impl TradeRules {
             return (None, None);
         }
         let is_absent = |answer: &TradeAnswer| matches!(answer.verdict, Verdict::Absent { .. });
-        // The sweep queries the trade only if the message was lost.
+        // The sweep's query is due a third later than the message, so it happens only if the message was lost.
         let next_query = Some(self.look_again_after + self.look_again_after / 3);
         let note = |answer: &&TradeAnswer| match is_absent(answer) {
             true => TradeNote { next_query, ..answer.note_finding(TradeFinding::Missed) },

@@ -15,7 +15,8 @@ use crate::outcome::Outcome;
 use crate::resolve::batch_progress::BatchProgress;
 use crate::resolve::plan::{AfterClose, DueOrder, Plan};
 
-/// `OrderProgress` is the state of a batch of orders between the rounds in which they are settled.
+/// `OrderProgress` is the resolver's state of a batch between its rounds. A round loads the open orders, which are
+/// those that need more work, makes a plan for them, and carries it out.
 pub(crate) struct OrderProgress<'a> {
     pub(crate) batch: BatchProgress<'a, OrderId>,
     pub(crate) answers: TradeAnswers,
