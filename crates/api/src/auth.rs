@@ -1,3 +1,5 @@
+//! Middleware that authenticates the requests for orders and timers.
+
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;

@@ -35,7 +35,7 @@ pub(crate) struct RequestState(Arc<AtomicBool>);
 /// Marks a request as being served until it is dropped.
 pub(crate) struct ServedRequest(RequestState);
 
-/// Wait of the server that the timer limits.
+/// The event for which the server waits, and whose time the timer limits.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Wait {
     /// Nothing: a request is being served.

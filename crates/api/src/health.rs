@@ -1,3 +1,5 @@
+//! `/healthz` and `/readyz`, which supervisors and load balancers query, and the checks behind the latter.
+
 use std::fmt::Display;
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -1,3 +1,6 @@
+//! Validation of the paths and bodies of requests, for the handlers of orders and timers. The log is the order's log in
+//! the database.
+
 use std::fmt::Display;
 use std::sync::Arc;
 
@@ -59,6 +62,7 @@ impl FromRequestParts<Arc<OrderService>> for PathOrder {
     async fn from_request_parts(parts: &mut Parts, service: &Arc<OrderService>) -> Result<Self, Problem> {
         let PathSegment(segment) = PathSegment::from_request_parts(parts, service).await?;
         let id = order_id(&segment)?;
+        // Only a UUID has other spellings, and needs a query for the one that the table uses.
         if id.other_spellings().is_empty() {
             return Ok(Self(id));
         }

@@ -1,3 +1,5 @@
+//! The route at which payment gateways report payments and refunds. `worker::Notifications` verifies and records them.
+
 use std::sync::Arc;
 
 use axum::body::Bytes;

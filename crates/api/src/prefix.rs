@@ -1,4 +1,4 @@
-//! Pages below a longer path than their own. Some proxies keep it: they forward `/tools/overdue/console` unchanged.
+//! Serves the console also below a path prefix, because some proxies forward `/tools/overdue/console` unchanged.
 
 use axum::Router;
 use axum::extract::Request;

@@ -1,3 +1,5 @@
+//! The error response of the API, and the conversion of other errors into it. `problem_kind.rs` lists the kinds.
+
 use axum::response::{IntoResponse, Response};
 use database::{DatabaseError, means_busy};
 use http::StatusCode;
@@ -111,7 +113,8 @@ impl From<SqlError> for Problem {
                 ProblemKind::OrderLocked,
                 "another transaction holds a lock on the order, its stock or the timer; try again",
             ),
-            // Overdue's own SQL functions raise these codes, with a text for clients.
+            // Overdue's own SQL functions raise these codes, with a text for clients: an invalid timer, a view with two
+            // rows for one key, and a change during a watch.
             _ if code == "OV004" => Self::new(ProblemKind::InvalidRequest, message),
             _ if code == "OV006" => Self::new(ProblemKind::Refused, message),
             _ if code == "OV007" => Self::new(ProblemKind::Watching, message),

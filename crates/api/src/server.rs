@@ -1,3 +1,6 @@
+//! The HTTP server below the router: accepts connections, limits their number and idle time, and completes open
+//! requests at shutdown.
+
 use std::collections::HashMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -135,7 +138,8 @@ fn serve_connection<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
             response
         }
     });
-    // Without a limit of its own, the library would not read between requests, and `ClientTimeout` not notice the time.
+    // hyper reads between requests only if it has a timeout of its own, and `ClientTimeout` acts only during reads.
+    // This timeout is so long that those of `ClientTimeout` expire first.
     let head_timeout = IDLE_TIMEOUT + HEADER_TIMEOUT;
     let mut http = http1::Builder::new();
     http.timer(TokioTimer::new()).header_read_timeout(head_timeout);

@@ -1,3 +1,5 @@
+//! State that the handlers share, which `overdue run` creates, and the checks that several of them make.
+
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -70,6 +70,7 @@ pub(crate) async fn arm(
         outbox::arm_timer(connection, &id, due, timer.data.as_deref().map(RawValue::get)).await?;
         Ok(tag.is_none())
     };
+    // `None` only occurs for requests with an idempotency key, and timers use none.
     let is_new = in_transaction(&service.pool, None, arm).await?.unwrap_or_default();
     let status = if is_new { StatusCode::CREATED } else { StatusCode::OK };
     Ok(timer_response(status, load(&service, &id).await?))

@@ -18,7 +18,7 @@ const UNRESERVED: AsciiSet = NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b
 
 const SHORT: &[FormatItem<'_>] = format_description!("[year]-[month]-[day] [hour]:[minute]:[second]");
 
-/// `Moment` is a time in UTC, for people and for scripts.
+/// `Moment` is a time in UTC, in the forms that pages and their scripts need.
 pub(crate) struct Moment {
     /// RFC 3339, to the millisecond.
     pub(crate) machine: String,
@@ -122,7 +122,7 @@ pub(crate) fn count(count: Count, t: &Texts) -> String {
     if count.is_more { fill(t.or_more, &[&counted]) } else { counted }
 }
 
-/// Returns the number of messages in a group, which the snapshot counts only up to [`GROUP_MAX`].
+/// Returns the number of messages that are parked for one reason, which the snapshot counts only up to `GROUP_MAX`.
 pub(crate) fn group_size(counted: i64) -> Count {
     Count { number: u64::try_from(counted.min(GROUP_MAX)).unwrap_or_default(), is_more: counted > GROUP_MAX }
 }

@@ -20,6 +20,7 @@ use crate::text::{Language, Texts, fill};
 /// `Layout` has what `base.html` needs. Pages call it `l` in their templates.
 pub(crate) struct Layout {
     pub(crate) request: PageRequest,
+    /// Texts in the user's language.
     pub(crate) t: &'static Texts,
     pub(crate) title: String,
     pub(crate) snapshot: Snapshot,
@@ -32,6 +33,7 @@ pub(crate) struct Layout {
 
 /// `Notice` reports an action that has just ended, or is still running.
 pub(crate) struct Notice {
+    /// CSS class for the colour: `good`, `bad` or `plain`.
     pub(crate) tone: &'static str,
     pub(crate) state: &'static str,
     pub(crate) text: String,
@@ -146,6 +148,7 @@ impl Layout {
         pages.map(|(page, text)| MenuEntry { href: self.request.link(page), text, is_current: is_current(page) }).into()
     }
 
+    /// Returns each language with the link that chooses it, and true if it is the current one.
     pub(crate) fn languages(&self) -> Vec<(Language, String, bool)> {
         let back = encode(&self.request.path_with("done", ""));
         let link =
@@ -153,6 +156,7 @@ impl Layout {
         Language::ALL.map(|language| (language, link(language), language == self.request.language)).into()
     }
 
+    /// Returns text and link of each refresh interval, and true if it is the current one.
     pub(crate) fn refresh_links(&self) -> Vec<(String, String, bool)> {
         let link = |every: u32| {
             let text = if every == 0 { self.t.refresh_off.to_owned() } else { fill(self.t.seconds_short, &[&every]) };

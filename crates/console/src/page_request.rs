@@ -1,3 +1,6 @@
+//! The user, language and query of a request, and the links that a page derives from them. Links are relative;
+//! `reference.rs` has the reason.
+
 use axum::http::{HeaderMap, Uri};
 use http::header::{ACCEPT_LANGUAGE, COOKIE};
 

@@ -7,8 +7,8 @@ use watch::Report;
 /// Report, or the reason why there is none. `None` means that the deployment has never watched.
 pub(crate) type LastReport = Result<Option<Arc<Report>>, String>;
 
-/// `ReportCache` lets all tabs share a report of the watch, because each one lists the shop's pending orders and tries
-/// closes.
+/// `ReportCache` lets all browser tabs share a report of the watch. A report is expensive: it lists the shop's pending
+/// orders, and may close some in transactions that are rolled back.
 #[derive(Default)]
 pub(crate) struct ReportCache(Mutex<Option<(Instant, LastReport)>>);
 

@@ -60,10 +60,13 @@ pub(crate) struct DatabaseState {
     pub(crate) mode: Mode,
     pub(crate) overview: Overview,
     pub(crate) processes: Vec<ProcessRow>,
+    /// Work of all processes per minute, for the chart of lateness.
     pub(crate) minutes: Vec<MinuteTotals>,
+    /// Parked messages by reason.
     pub(crate) groups: Vec<ParkedGroup>,
     pub(crate) gateways: Vec<RegisteredGateway>,
     pub(crate) stopped: Vec<StoppedEndpoint>,
+    /// Actions of operators that have begun and not ended.
     pub(crate) under_way: Vec<ActionRow>,
     /// Failure of the database with the shop's orders.
     pub(crate) shop_outage: Option<ShopOutage>,

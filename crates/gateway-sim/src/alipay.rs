@@ -139,8 +139,8 @@ fn status(state: State) -> &'static str {
     }
 }
 
-/// Returns a notification about a trade in its current state: headers and body. In GBK, the subject contains the only
-/// character that is not ASCII.
+/// Returns a notification about a trade in its current state: headers and body. Its subject has one Chinese character,
+/// so that the body differs between GBK and UTF-8.
 pub(crate) fn notification(state: &Shared, trade_no: &str, in_gbk: bool) -> (HeaderMap, Vec<u8>) {
     let trade = state.ledger.trade(trade_no);
     let application = trade.as_ref().and_then(|trade| trade.application.clone());
@@ -152,7 +152,7 @@ pub(crate) fn notification(state: &Shared, trade_no: &str, in_gbk: bool) -> (Hea
     put("app_id", application.unwrap_or_else(|| ALIPAY_APP_ID.to_owned()));
     put("charset", if in_gbk { "GBK" } else { "utf-8" }.to_owned());
     put("subject", "tea & cakes \u{8336}".to_owned());
-    // The old encoding signs empty values as well.
+    // A parameter without a value, which only the signature of a notification in GBK covers.
     put("passback_params", String::new());
     put("out_trade_no", trade_no.to_owned());
     if let Some(trade) = trade {
@@ -187,6 +187,8 @@ fn in_gbk_bytes(text: &str) -> Vec<u8> {
     text.chars().flat_map(bytes).collect()
 }
 
+/// Returns the content of an error response. The codes are 40001 and 40002 for an invalid call, and 40004 for a refused
+/// operation; 10000 is a success.
 fn refused(code: &str, sub_code: &str) -> Value {
     json!({ "code": code, "msg": "Business Failed", "sub_code": sub_code, "sub_msg": "simulated" })
 }

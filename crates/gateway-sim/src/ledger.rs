@@ -1,3 +1,6 @@
+//! The simulator's record of trades and refunds. The simulated gateways respond from it, and tests and the demo act on
+//! it as customers or merchants.
+
 use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
@@ -110,7 +113,8 @@ impl Ledger {
         self.change(trade_no, |trade| trade.application = Some(application.to_owned()));
     }
 
-    /// Returns the trades of a combined payment.
+    /// Returns the trades of a combined payment, with which a customer pays several trades at once at WeChat Pay. Their
+    /// numbers have the form `combined:COMBINED_NUMBER:NUMBER`.
     pub(crate) fn parts_of(&self, combined: &str) -> BTreeMap<String, TradeEntry> {
         let prefix = format!("combined:{combined}:");
         let entries = self.entries();

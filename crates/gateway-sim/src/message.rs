@@ -18,6 +18,7 @@ pub(crate) struct Reply {
     pub(crate) status: StatusCode,
     pub(crate) headers: Vec<(&'static str, String)>,
     pub(crate) body: Vec<u8>,
+    /// Pause before each byte of the body, for `Mishap::Drip`.
     pub(crate) drip: Option<Duration>,
 }
 

@@ -1,3 +1,5 @@
+//! Mishaps: faults and races that a test plans for a call to the simulator, or for all calls.
+
 use serde::{Deserialize, Serialize};
 
 /// Call about a trade: the nth of its kind, from 1.
@@ -58,7 +60,8 @@ pub enum Mishap {
     Unsigned,
     /// The response has a wrong signature.
     BadSignature,
-    /// The response has a signature that is marked as deliberately wrong.
+    /// The response has a signature that is marked as deliberately wrong, as WeChat Pay sends to test whether merchants
+    /// verify signatures.
     Probe,
     /// The signature is ten minutes old.
     Stale,

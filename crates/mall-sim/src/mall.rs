@@ -1,3 +1,5 @@
+//! The connection to the simulated shop's database, and the creation of its tables with members, stock and coupons.
+
 use std::ops::RangeInclusive;
 use std::time::Duration;
 

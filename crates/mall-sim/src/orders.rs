@@ -1,4 +1,6 @@
-//! The shop's own code, which creates, pays and cancels orders. Overdue closes the others.
+//! The shop's own code, which creates, pays and cancels orders. Overdue closes the others. In `oms_order`, `status` is
+//! 0 for waiting, 1 for paid and 4 for cancelled or closed. `lock_stock` is reserved stock, `integration` is a member's
+//! points, and a coupon's `use_status` is 1 once it is used.
 
 use sqlx::MySqlConnection;
 use sqlx::mysql::MySqlArguments;

@@ -1,4 +1,5 @@
-//! Comparison of the shop's tables with each other, by queries of its own.
+//! Comparison of the shop's tables with each other, for the report at the end of the demo. In `oms_order`, `status` is
+//! 0 for waiting, 1 for paid and 4 for cancelled or closed; `integration` is a member's points.
 
 use crate::Mall;
 use crate::mall::{Opening, POINTS};

@@ -1,3 +1,5 @@
+//! The command line: all subcommands with their help texts, and the function that runs each.
+
 use clap::builder::styling::{AnsiColor, Styles};
 use clap::{CommandFactory, Parser, Subcommand};
 

@@ -1,3 +1,5 @@
+//! `Failure`, the error that every command returns to `main`, and the exit code for each error of the other crates.
+
 use std::fmt::{self, Display};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -178,6 +180,8 @@ impl From<SqlError> for Failure {
         // sqlx would add the line of PostgreSQL's source code that raised the error.
         let message = refusal.message();
         let advice = "docs/database-roles.sql lists the rights that each role needs";
+        // 42501 is a missing right. Overdue's SQL functions raise the others, with a message for users: an invalid
+        // timer (OV004), a view with two rows for one key (OV006), a change during a watch (OV007).
         match refusal.code().as_deref() {
             Some("42501") => Self::new(Kind::Unreachable, format!("database: {message}; {advice}")),
             Some("OV004" | "OV006" | "OV007") => Self::negative(message),

@@ -1,4 +1,5 @@
-//! Parser of the log filter, which accepts the names of levels that other programs use, and second names of modules.
+//! Parser of the log filter (`--log`, `OVERDUE_LOG`). It also accepts the level names of other programs, and aliases of
+//! modules.
 
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::{Directive, LevelFilter};
@@ -13,8 +14,8 @@ const LEVELS: [(&str, &str); 6] = [
     ("none", "off"),
 ];
 
-/// Second names of modules, which filters of deployments may contain, and the module that each stands for. They apply
-/// in this order, so that a module is renamed after its parent.
+/// Aliases of modules, which filters of deployments may contain, and the module that each stands for. They apply in
+/// this order, so that a module is renamed after its parent.
 const MODULES: [(&str, &str); 9] = [
     ("overdue::commands::book", "overdue::commands::shop_service"),
     ("overdue::run::books", "overdue::run::stores"),
@@ -62,7 +63,7 @@ pub(crate) fn log_filter(text: &str) -> (EnvFilter, Vec<String>) {
     (filter, ignored)
 }
 
-/// Replaces the second names of modules at the beginning of a directive.
+/// Replaces an alias at the beginning of a directive with the name of its module.
 fn with_present_names(directive: &str) -> String {
     MODULES.iter().fold(directive.to_owned(), |directive, (second, name)| match directive.strip_prefix(second) {
         Some(rest) if rest.is_empty() || rest.starts_with([':', '[', '=']) => format!("{name}{rest}"),

@@ -70,8 +70,8 @@ impl OrderLocation {
         }
     }
 
-    /// Fails if other processes of the deployment use another location. The first process that settles orders registers
-    /// its own.
+    /// Fails if other processes of the deployment use another location. `settles` is true if this process settles
+    /// orders; the first such process registers its location.
     pub(crate) async fn agree(&self, client: &Client, settles: bool) -> Result<(), Failure> {
         if settles && let Err(error) = store::set_function_search_paths(client).await {
             tracing::warn!(%error, "functions in the database cannot find their tables: run `overdue migrate`");

@@ -1,5 +1,6 @@
-//! Protection against two deployments in one virtual host, which would consume each other's messages: a mark there
-//! names the database that owns it.
+//! Protection against two deployments in one virtual host, which would consume each other's messages. `overdue
+//! topology` writes a mark into the virtual host: bindings that identify the database that owns it
+//! (`broker/src/check/owner.rs`). Roles, commands and `overdue doctor` compare the mark with their own database.
 
 use broker::{Broker, DatabaseIdentity, Topology, VhostOwner};
 use database::Client;
@@ -16,11 +17,11 @@ pub(crate) enum Ownership {
     Free,
     /// Another deployment, which the text describes.
     Foreign(String),
-    /// Not to be found out, for the reason in the text.
+    /// The owner cannot be determined, for the reason in the text.
     Unknown(String),
 }
 
-/// Reads the mark.
+/// Reads the mark, and returns the owner that it names.
 pub(crate) async fn ownership(client: &Client, broker: &Broker) -> Result<Ownership, Failure> {
     let places = store::table_places(client).await?;
     let Some(ours) = places.first() else {
@@ -68,6 +69,8 @@ pub(crate) async fn others_consume(client: &Client, broker: &Broker, topology: &
 pub(crate) const OTHERS_CONSUME: &str = "the due queues of this virtual host have consumers, and no worker of this \
     database runs. If this database is a copy, stop its processes, and give it a virtual host of its own";
 
+/// Returns the owner. `places` are this process's schema and then the server's other schemas and databases; `owners`
+/// has the result of comparing the mark with each.
 fn judge(places: &[TablePlace], owners: &[VhostOwner]) -> Ownership {
     let found = places.iter().zip(owners).find_map(|(place, owner)| match owner {
         // Schemas of other databases cannot be read, so the database alone decides.

@@ -67,6 +67,7 @@ fn contents(files: &[PathBuf]) -> Vec<Vec<u8>> {
     files.iter().map(read).collect()
 }
 
+/// Returns whether the result of a call shows that the gateway accepts the keys.
 fn verdict<T>(outcome: &Result<T, GatewayFault>) -> Verdict {
     match outcome {
         Err(GatewayFault::Unauthenticated(_) | GatewayFault::Misconfigured(_) | GatewayFault::Protocol(_)) => {

@@ -21,6 +21,7 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 /// Guard of the thread that writes the log: the thread ends when the guard is dropped.
 static WRITER: OnceLock<WorkerGuard> = OnceLock::new();
 
+/// Numbers of log lines that were dropped, queued and written. `write_last_lines` compares them.
 static DROPPED: OnceLock<ErrorCounter> = OnceLock::new();
 
 static LOGGED: AtomicU64 = AtomicU64::new(0);

@@ -1,4 +1,4 @@
-//! Report of the watch for this deployment, as the command and the console show it.
+//! Builds the report of a watch for `overdue watch` and the console.
 
 use std::time::Duration;
 
@@ -15,8 +15,9 @@ use crate::servers;
 /// Number of orders that each group of a report lists by default.
 pub(crate) const ORDERS_LISTED: u32 = 10;
 
-/// Returns the report about the present or last watch, or `None` if there was none. The findings of `overdue doctor`
-/// count among its obstacles. `within` limits the comparison to the time up to now.
+/// Returns the report about the present or last watch, or `None` if there was none. During a watch, the findings of
+/// `overdue doctor` are added to its obstacles: the reasons not to let Overdue close orders yet. `within` limits the
+/// comparison to this last period of time.
 pub(crate) async fn make(scope: &Scope, within: Option<Duration>, orders_max: u32) -> Result<Option<Report>, Failure> {
     let client = servers::single_client(&scope.database)?;
     let Some(period) = store::watch_period(&client).await? else { return Ok(None) };

@@ -100,6 +100,8 @@ pub(crate) fn timeout_us(payment_timeout: Duration) -> Result<i64, OrderError> {
 
 /// Locks a pending order. Returns its deadline and the database's time.
 async fn lock_pending(transaction: &mut PgConnection, id: &OrderId) -> Result<(Deadline, OffsetDateTime), OrderError> {
+    // The count is a guard: `orders` may be a view over a shop's table that shows an ID twice. The deadline is limited
+    // to the years 2000 to 9000, because such a table may have `infinity`.
     let row: Option<(OffsetDateTime, OffsetDateTime)> = sqlx::query_as(
         "select greatest(least(payment_deadline, '9000-01-01Z'), '2000-01-01Z'), clock_timestamp()
          from orders

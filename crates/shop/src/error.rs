@@ -170,6 +170,8 @@ pub(crate) fn has_code(error: &sqlx::Error, code: &str) -> bool {
 
 /// Returns the reason why a change found no pending order before its deadline.
 pub(crate) async fn refusal(transaction: &mut PgConnection, id: &OrderId) -> OrderError {
+    // The deadline is limited to the years 2000 to 9000, because a shop's own table may have `infinity`. A second row
+    // shows that a view has the ID twice.
     let rows: Result<Vec<(String, OffsetDateTime, OffsetDateTime)>, sqlx::Error> = sqlx::query_as(
         "select coalesce(status::text, ''), greatest(least(payment_deadline, '9000-01-01Z'), '2000-01-01Z'),
                 clock_timestamp()
@@ -187,7 +189,8 @@ pub(crate) async fn refusal(transaction: &mut PgConnection, id: &OrderId) -> Ord
         [(status, deadline, now)] => match status.parse() {
             Ok(OrderStatus::Pending) => match compare_clocks(*now, OffsetDateTime::now_utc()) {
                 Ok(()) => OrderError::Overdue { id: id.clone(), deadline: Deadline::at(*deadline) },
-                // The order may have time left, so the request must be repeated.
+                // The database's clock may be wrong and the order not overdue. An error of the database makes the
+                // client retry.
                 Err(difference) => OrderError::Database(sqlx::Error::Encode(difference.into())),
             },
             Ok(status) => OrderError::NotPending { id: id.clone(), status },

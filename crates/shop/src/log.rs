@@ -1,3 +1,5 @@
+//! The table `order_log`, in which every change of an order's status or deadline is recorded with its reason.
+
 use order::{Operator, OrderId, OrderStatus};
 use sqlx::PgConnection;
 use time::OffsetDateTime;

@@ -16,6 +16,7 @@ pub async fn set_options(
     id: &OrderId,
     options: &OrderOptions,
 ) -> Result<(), sqlx::Error> {
+    // `$2` has seconds. PostgreSQL casts a number to an interval only by way of text.
     sqlx::query(
         "insert into order_options (order_id, remind_before, late_payments)
          values ($1, $2::int[]::text[]::interval[], $3)

@@ -25,6 +25,7 @@ pub async fn pay_in(
     id: &OrderId,
     transaction_id: Option<&str>,
 ) -> Result<(), OrderError> {
+    // The count is a guard: `orders` may be a view over a shop's table that shows an ID twice.
     let paid: Option<(OffsetDateTime, i64, String)> = sqlx::query_as(
         "update orders set status = 'paid', paid_at = clock_timestamp(), transaction_id = $2
          where id = $1 and status = 'pending'

@@ -1,4 +1,6 @@
-//! Decisions about payments that need an operator: a payment is accepted for its order, or refunded.
+//! Decisions about payments that need an operator: a payment is accepted for its order, or refunded. Such a payment is
+//! a row of `refunds` whose number begins with `unplaced-` (not credited) or `disputed-` (for example a possible second
+//! payment). `went_back` is true if the gateway has refunded money, and `said` has its signed report.
 
 use order::{Operator, OrderId, OrderStatus};
 use outbox::{OrderPaid, announce_gateway_payment};

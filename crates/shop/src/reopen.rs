@@ -47,6 +47,7 @@ pub async fn reopen(
 }
 
 async fn set_pending(transaction: &mut PgConnection, id: &OrderId, timeout_us: i64) -> Result<Deadline, OrderError> {
+    // The count is a guard: `orders` may be a view over a shop's table that shows an ID twice.
     let deadline: Option<OffsetDateTime> = sqlx::query_scalar(
         "update orders
          set status = 'pending', closed_at = null, payment_deadline = clock_timestamp() + $2 * interval '1 microsecond'

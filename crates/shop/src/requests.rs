@@ -157,8 +157,8 @@ const RETENTION: Duration = Duration::from_hours(24);
 /// Maximum number of rows that one call deletes.
 const DELETED_MAX: i64 = 10_000;
 
-/// Deletes some of the responses that are older than a day. Returns their number. Deletes none by a wrong clock:
-/// repeated requests would be executed again.
+/// Deletes some of the responses that are older than a day, and returns their number. Deletes none if the clocks of
+/// process and database differ, because repeated requests would be executed again if recent responses were deleted.
 pub async fn delete_old_requests(connection: &mut PgConnection) -> Result<u64, sqlx::Error> {
     let (first, last) = agreeing_times(OffsetDateTime::now_utc()).into_inner();
     let deleted = sqlx::query(

@@ -98,6 +98,7 @@ pub(crate) async fn reserve(
 
 /// Releases the reserved stock of an order. It is sold if the order was paid, and becomes available again otherwise.
 pub(crate) async fn release(transaction: &mut PgConnection, id: &OrderId, to: OrderStatus) -> Result<(), sqlx::Error> {
+    // `RELEASE_STOCK` reads `settled` and ends with a comma, so an empty expression must follow it.
     let release = format!(
         "with settled as (select $1::text as id, $2::text as status),
          {RELEASE_STOCK}

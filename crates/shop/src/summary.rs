@@ -1,3 +1,5 @@
+//! Totals over the orders or timers whose IDs or subjects have a prefix, as the demo needs them for its report.
+
 use std::time::Duration;
 
 use order::OrderStatus;

@@ -1,5 +1,6 @@
-//! Records of trades at gateways, by which the worker judges a gateway's responses. An order may have several trades,
-//! because a customer may start again at the same gateway or at another.
+//! Records of trades in the table `payments`, with which the worker compares a gateway's responses. Prepay is the
+//! shop's call that creates a trade at the gateway. An order may have several trades, because a customer may start
+//! again at the same gateway or at another.
 
 use order::OrderId;
 use sqlx::PgConnection;
@@ -87,7 +88,7 @@ pub async fn write_off_trades(connection: &mut PgConnection, orders: &str) -> Re
     Ok(())
 }
 
-/// Codes with which the database refuses a payment. `migrations/0019_money.sql` raises them.
+/// Codes with which the database refuses a payment. The functions in `migrations/functions` raise them.
 const ENDED: &str = "OV001";
 const NOTHING_TO_PAY: &str = "OV002";
 const BAD_TRADE_NO: &str = "OV003";

@@ -1,5 +1,5 @@
-//! Conformance checks for services that sign their calls: they send requests with deliberate defects, which the service
-//! must reject.
+//! Checks of a service's signatures, for `overdue shop verify` and `overdue gateway verify`. They send requests with
+//! deliberate defects, which the service must reject.
 
 use std::collections::HashSet;
 

@@ -1,3 +1,5 @@
+//! Protection against replayed responses and notifications: their timestamp must be recent, and their nonce new.
+
 use std::collections::{HashSet, VecDeque};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;

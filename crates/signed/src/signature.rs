@@ -1,3 +1,6 @@
+//! HMAC-SHA256 signatures of the calls between Overdue and the shop's order service or payment service, and of the
+//! responses.
+
 use data_encoding::BASE64;
 use http::header::{ACCEPT, CONTENT_TYPE};
 use http::request::Builder;

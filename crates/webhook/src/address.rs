@@ -75,6 +75,7 @@ pub fn is_public(address: IpAddr) -> bool {
 
 fn is_public_v4(address: Ipv4Addr) -> bool {
     let [a, b, c, _] = address.octets();
+    // Private, loopback, shared, link-local, documentation, benchmark, multicast and reserved ranges.
     let special = a == 0
         || a == 10
         || a == 127

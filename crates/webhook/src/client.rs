@@ -1,3 +1,5 @@
+//! The HTTP request that delivers one signed event to an endpoint, and the interpretation of the response.
+
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 

@@ -46,7 +46,7 @@ pub(crate) struct Delivery {
     pub(crate) duration: Duration,
 }
 
-/// The reason for the end of a session with the queue.
+/// The reason for the end of a session, which is one subscription to the endpoint's queue.
 enum SessionEnd {
     Shutdown,
     /// The endpoint was stopped or paused, or it works again.
@@ -135,7 +135,8 @@ impl Dispatcher {
                 Some(delivery) = deliveries.join_next(), if !deliveries.is_empty() => {
                     let delivery = delivery.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()));
                     if has_failed && !matches!(delivery.attempt, Attempt::Delivered) {
-                        // A follow-up would probably fail, too, after its timeout. The broker delivers the event again.
+                        // Publishing the event for a retry would probably fail too, and only after a timeout. The event
+                        // stays unacknowledged, so the broker delivers it again.
                         continue;
                     }
                     match self.settle(queue, delivery, is_probe).await {

@@ -1,5 +1,5 @@
-//! Configuration file of the endpoints. They are no rows of the database, because everybody who may write a URL there
-//! could have requests sent from inside the network.
+//! Configuration file of the endpoints. They are not stored in the database, because everybody who can write a URL
+//! there could have requests sent from inside the network.
 
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};

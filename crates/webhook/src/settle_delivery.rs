@@ -43,7 +43,8 @@ impl Dispatcher {
                 Consequence { outcome: DeliveryOutcome::Delivered, follow_up: None, goes_on }
             }
             Attempt::Gone => self.stop_endpoint(&message).await?,
-            // If the endpoint refuses every event, the endpoint is at fault, and no event is parked.
+            // A refused event is parked only if the endpoint has accepted others since its last attempt. Otherwise the
+            // endpoint may be at fault.
             Attempt::Failed(Failure { why, is_final: true, .. })
                 if !is_probe && !self.circuit.is_open() && self.accepted_others(&message, Attempts::last_at) =>
             {
@@ -180,6 +181,7 @@ impl Dispatcher {
     }
 }
 
+/// Returns the reason of a failed attempt, in the form that the message's history of attempts stores.
 fn unclear(why: &str) -> RetryReason {
     RetryReason::Unclear(why.to_owned())
 }

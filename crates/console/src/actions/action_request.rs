@@ -1,3 +1,5 @@
+//! Runs the action of a submitted form, and records it in `operator_actions` before it starts and when it has ended.
+
 use std::sync::Arc;
 use std::time::Duration;
 

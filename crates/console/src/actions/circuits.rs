@@ -1,4 +1,4 @@
-//! Circuit breakers of gateways and endpoints.
+//! Actions of the page of gateways and webhooks: probe an open circuit breaker now, and stop or resume an endpoint.
 
 use anyhow::{Result, bail, ensure};
 use store::{CircuitTarget, Processes, StoppedEndpoints};

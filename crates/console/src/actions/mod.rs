@@ -37,8 +37,8 @@ pub(crate) async fn run(request: ActionRequest) -> Response {
     Redirect::to(&request.page.link(&format!("{back}{separator}done={id}"))).into_response()
 }
 
-/// Only the chosen action's future is allocated: a single future for all actions would have room for each of them,
-/// which in a debug build is more than a thread's stack.
+/// Returns the future that runs the action. Each is boxed, because a single future for all actions would exceed a
+/// thread's stack in a debug build.
 fn dispatch(request: &ActionRequest) -> Pin<Box<dyn Future<Output = Result<ActionId>> + Send + '_>> {
     match request.action {
         Action::OrderClose => Box::pin(orders::close(request)),

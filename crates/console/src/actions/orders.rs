@@ -1,3 +1,5 @@
+//! Actions of an order's page: close it now, extend its deadline, or have a worker check it.
+
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};

@@ -1,3 +1,6 @@
+//! Actions on parked messages. They run in the background, because there may be many. `ParkedState::Held` is the state
+//! of a message that waits for an operator.
+
 use std::sync::Arc;
 
 use anyhow::{Context, Result, anyhow};

@@ -1,4 +1,4 @@
-//! Refunds and payments that need an operator.
+//! Actions of the page of refunds: resolve or retry a refund, and accept or return a payment that needs an operator.
 
 use anyhow::{Context, Result, ensure};
 use order::OrderId;

@@ -1,3 +1,6 @@
+//! The subject of an action, which is the order, refund or other object that it concerns, and the page that shows its
+//! result.
+
 use store::NewAction;
 
 use super::action::Action;

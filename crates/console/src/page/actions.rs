@@ -1,3 +1,5 @@
+//! Page that lists the actions of operators, the newest first.
+
 use askama::Template;
 use axum::response::Response;
 use store::{ActionRow, OperatorActions, StoreError};

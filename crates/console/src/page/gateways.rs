@@ -1,3 +1,6 @@
+//! Page of the payment gateways and webhook endpoints, with the states of their circuit breakers from the heartbeats of
+//! all processes.
+
 use std::collections::BTreeMap;
 
 use askama::Template;
@@ -21,6 +24,7 @@ struct GatewaysPage {
 /// Circuit breaker of a gateway or an endpoint. Each process has its own, and the page shows them as one.
 struct Row {
     name: String,
+    /// Kind of call, because a gateway has a circuit breaker for each. Empty for an endpoint.
     call: String,
     is_default: bool,
     open_since: Option<OffsetDateTime>,

@@ -1,3 +1,6 @@
+//! Page of the queues in RabbitMQ, with their numbers of messages and consumers. A message is stuck
+//! (`QueueState::held`) if it has expired and the next queue has not accepted it.
+
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -26,7 +29,7 @@ struct Group {
     empty: Vec<String>,
 }
 
-/// Prefixes of lanes for foreign publishers. The second is used by programs of an older version.
+/// Prefixes of the lanes for publishers other than Overdue, in both versions of their names.
 const FOREIGN_LANES: [&str; 2] = ["overdue.v2.foreign.", "overdue.v1.foreign."];
 
 struct Row {
@@ -48,6 +51,7 @@ pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
     queues.sort_by_key(|queue| (queue.ttl_ms().or_else(|| ttl_by_name(&queue.name)), queue.name.clone()));
     for queue in queues {
         let name = queue.name.as_str();
+        // Index into `names`.
         let group = match name {
             _ if name.starts_with(DUE_QUEUES) => 0,
             _ if name.starts_with("overdue.v1.delay.") => 1,

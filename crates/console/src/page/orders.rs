@@ -1,3 +1,5 @@
+//! Page that searches orders by the beginning of their ID, and lists those that are pending past their deadline.
+
 use anyhow::{Result, bail};
 use askama::Template;
 use axum::response::{IntoResponse, Redirect, Response};
@@ -17,12 +19,13 @@ struct OrdersPage {
     l: Layout,
     search_text: String,
     found: Result<Vec<OrderLine>>,
+    /// Text for a search without results.
     nothing: Option<String>,
     overdue: Result<Vec<OrderLine>>,
 }
 
 pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
-    // Some IDs cannot be part of a path.
+    // `?order=` opens the page of an order whose ID cannot be part of a path (see `order_path`).
     if let Some(id) = l.request.query.exact("order").filter(|id| !id.is_empty()).map(str::to_owned) {
         return order_page(&console, l, &id).await;
     }

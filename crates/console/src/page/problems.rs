@@ -167,7 +167,7 @@ impl ProblemFinder<'_> {
                 CircuitTarget::Endpoint => problem(Severity::Warning, self.l.t.problem_endpoint),
             });
         }
-        // The console has no list of endpoints, so a missing role `webhooks` is the doctor's to find.
+        // The console has no list of endpoints, so only `overdue doctor` reports a missing role `webhooks`.
         for Finding { object, problem, advice } in process_findings(&database.processes, false) {
             let is_role = object.starts_with("role") || object == "processes" && !problem.contains("version");
             let severity = if is_role { Severity::Critical } else { Severity::Minor };
@@ -180,7 +180,8 @@ impl ProblemFinder<'_> {
     fn of_queue(&self, queue: &QueueState, attended: &BTreeSet<String>) -> Vec<Problem> {
         let problem = |text: &str| self.problem(Severity::Critical, text, None, "/console/lanes");
         let mut found = Vec::new();
-        // Some messages are between two queues at any moment, so held ones count only if nothing else is in the lane.
+        // Held messages have expired, and the next queue has not accepted them yet. There are some at any moment, so
+        // they count only if nothing else is in the lane.
         if queue.held() > 0 && queue.ttl_ms().is_some() && queue.messages_ready == 0 {
             let text = fill(self.l.t.problem_stuck, &[&queue.name, &number(queue.held())]);
             found.push(problem(&text).marked(Part::Lanes, self.marks.mark_stuck));
@@ -206,8 +207,8 @@ impl Problem {
 /// Prefix of the names of the due queues.
 pub(crate) const DUE_QUEUES: &str = "overdue.v1.due.";
 
-/// Returns true if a process should consume the queue whenever it has messages. The queue of an attended endpoint has
-/// no consumer while deliveries to the endpoint are paused.
+/// Returns true if a process should consume the queue whenever it has messages. `attended` is the result of
+/// `attended_endpoints`: their queues rightly have no consumer while deliveries are paused.
 pub(crate) fn is_consumed(queue: &str, attended: &BTreeSet<String>) -> bool {
     queue.starts_with(DUE_QUEUES)
         || matches!(queue, "overdue.v1.commands" | "overdue.v1.parked")

@@ -1,3 +1,5 @@
+//! Page of the processes, as their heartbeats describe them.
+
 use askama::Template;
 use axum::response::Response;
 use store::{ProcessRow, Processes, StoreError};
@@ -12,6 +14,7 @@ use crate::layout::{Layout, render};
 struct ProcessesPage {
     l: Layout,
     rows: Vec<ProcessRow>,
+    /// Each hour with the number of orders and timers that the sweep settled because no message arrived in time.
     rescued: Result<Vec<(OffsetDateTime, String)>, StoreError>,
 }
 

@@ -1,4 +1,6 @@
-//! Refunds, and payments that Overdue could not credit to an order.
+//! Page of the refunds, and of the payments that need an operator. Both are rows of `refunds`. A number that begins
+//! with `overdue-` is a refund, `unplaced-` a payment that could not be credited to an order, and `disputed-` one that
+//! Overdue neither keeps nor refunds by itself, such as a possible second payment.
 
 use askama::Template;
 use axum::response::Response;
@@ -15,6 +17,7 @@ use crate::page::{ROWS, last_of_full_page};
 #[template(path = "refunds.html")]
 struct RefundsPage {
     l: Layout,
+    /// Rows that need an operator, the oldest first.
     needing: Result<Vec<RefundRecord>, StoreError>,
     /// Link to the next page.
     next: Option<String>,
@@ -62,7 +65,8 @@ impl RefundsPage {
         refund.refund_no.starts_with("overdue-")
     }
 
-    /// Returns true if an operator may accept the payment for its order.
+    /// Returns true if an operator may accept the payment for its order. `went_back` means that the gateway has
+    /// refunded some or all of it.
     fn can_be_accepted(&self, refund: &RefundRecord) -> bool {
         refund.refund_no.starts_with("unplaced-") && !(refund.went_back && refund.amount_minor == Some(0))
     }

@@ -1,3 +1,5 @@
+//! Page that lists timers, by subject and kind.
+
 use anyhow::Result;
 use askama::Template;
 use axum::response::Response;

@@ -37,7 +37,8 @@ impl WatchPage {
         fill(self.l.t.watch_pending, &[&number(*seen), &in_shop, &number(*with_timeout)])
     }
 
-    /// Returns what a switch would do with the overdue orders, or has done. `None` means that they cannot be listed.
+    /// Returns what the switch from watching to closing would do with the overdue orders, or has done: recent ones
+    /// close at once, and older ones are held for an operator. `None` means that they cannot be listed.
     fn switch(&self, Report { period, pending, .. }: &Report) -> Option<String> {
         Some(match (period.closed_at_once.zip(period.held), pending) {
             (Some((at_once, held)), _) => fill(self.l.t.watch_switched, &[&number(at_once), &number(held)]),

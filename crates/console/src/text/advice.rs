@@ -4,8 +4,8 @@ use order::ParkReason;
 
 use super::Language;
 
-/// Returns what an operator should do about a message that was parked for this reason, or an empty text if the reason
-/// is unknown. RabbitMQ's own reasons, such as `rejected`, are.
+/// Returns what an operator should do about a message that was parked for this reason. The text is empty for unknown
+/// reasons, which include RabbitMQ's own, such as `rejected`.
 pub(crate) fn advice(reason: &str, language: Language) -> &'static str {
     let Ok(reason) = reason.parse::<ParkReason>() else { return "" };
     match language {

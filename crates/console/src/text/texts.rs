@@ -1,3 +1,5 @@
+//! All fixed texts of the pages, each as name, English text and Chinese text. Templates read them as `l.t.NAME`.
+
 /// Declares a struct of texts, and a constant with its values for each language.
 macro_rules! texts {
     ($($name:ident: $english:literal, $chinese:literal;)*) => {

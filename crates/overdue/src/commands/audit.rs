@@ -1,3 +1,5 @@
+//! `overdue audit`: prints each consistency rule of `store::audit` with the number of its violations.
+
 use std::time::Duration;
 
 use store::Check;

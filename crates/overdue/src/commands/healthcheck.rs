@@ -1,3 +1,5 @@
+//! `overdue healthcheck`: requests `/healthz` or `/readyz` of a running process, for containers without a shell.
+
 use std::error::Error;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;

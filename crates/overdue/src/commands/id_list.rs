@@ -1,4 +1,4 @@
-//! Lists of order IDs on standard input: one ID per line, or a column of a CSV file.
+//! Lists of order IDs that `overdue publish` reads from standard input: one ID per line, or a column of a CSV file.
 
 use std::io::{BufRead, BufReader, Cursor, Read};
 

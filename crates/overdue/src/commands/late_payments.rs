@@ -1,3 +1,5 @@
+//! `overdue late-payments`: prints or changes the rule for late payments, which all processes read from the database.
+
 use order::LatePayments;
 use store::{LatePaymentRule, RuleOrigin};
 

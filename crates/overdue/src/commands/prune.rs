@@ -1,3 +1,5 @@
+//! `overdue prune`: deletes old settled orders once. The leader of the sweep does the same regularly.
+
 use order::Deadline;
 use store::{PruneReport, Pruning};
 

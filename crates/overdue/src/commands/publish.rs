@@ -1,3 +1,5 @@
+//! `overdue publish`: publishes timeouts for a list of order IDs directly to RabbitMQ, without the outbox.
+
 use std::collections::BTreeMap;
 use std::io::stdin;
 
@@ -60,11 +62,13 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
     } else if args.ids.is_empty() {
         publication.publish_list(id_list::lines(stdin(), |why| print_to_stderr(format!("warning: {why}")))?).await?;
     } else {
+        // Arguments have no line number, and clap has already validated them.
         publication.publish_list(args.ids.into_iter().map(|id| Ok((0, Ok(id))))).await?;
     }
     publication.finish().await
 }
 
+/// One run of the command: its settings, and its results so far.
 struct Publication {
     publisher: Publisher,
     due: Deadline,

@@ -1,3 +1,5 @@
+//! `overdue refunds`: lists refunds, and lets an operator retry or resolve them.
+
 use clap::{Subcommand, ValueEnum};
 use store::{RefundRecord, Refunds};
 use time::format_description::well_known::Rfc3339;

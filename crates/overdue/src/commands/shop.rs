@@ -1,3 +1,6 @@
+//! `overdue shop init` and `overdue shop check`: create and test a shop file, which describes how orders are found and
+//! closed in the shop's MySQL or MariaDB tables. `shop_service.rs` has the other subcommands.
+
 use std::path::PathBuf;
 
 use clap::Subcommand;
@@ -87,6 +90,8 @@ async fn check(
     }
 }
 
+/// Prints a trial: the rows that a close or a payment changed in a transaction that was rolled back. `unqueried` names
+/// the gateways that are not queried before a close.
 fn print_trial(report: &Report, Trial { ids, order, is_payment, changes }: &Trial, unqueried: &[String]) {
     let ids: Vec<String> = ids.iter().map(|id| escape(id.as_str())).collect();
     let is_due = report.now.is_some_and(|now| order.deadline.is_past(now));

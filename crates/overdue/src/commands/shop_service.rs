@@ -1,3 +1,6 @@
+//! `overdue shop verify`, which tests the shop's order service against its contract, and `overdue shop forget`, which
+//! resets the location of orders that is registered in the database.
+
 use clap::Subcommand;
 use signed::Environment;
 use signed::conformance::{Check, Verdict};

@@ -26,7 +26,7 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
     if are_remote(&database).await? {
         return Err(Failure::settings("the shop stores the orders and their stock: change the stock there"));
     }
-    // The guard of the watch does not stand under a view.
+    // The trigger that refuses changes during a watch cannot be put on a view, and `inventory` may be one.
     servers::refuse_watch(&servers::single_client(&database)?).await?;
     let stock = shop::add_stock(&mut connection, &sku, quantity).await?;
     print(format_args!("{sku}: {} available, {} reserved", stock.available, stock.reserved));

@@ -1,3 +1,5 @@
+//! `overdue timer`: arms, cancels and prints timers. A timer produces an event at a chosen time.
+
 use api::TimerView;
 use clap::{ArgGroup, Subcommand};
 use order::{BadDeadline, Deadline, TimerId, TimerState, check_subject, check_timer_due};

@@ -1,3 +1,6 @@
+//! `overdue topology`: creates, verifies and prints the exchanges, queues and bindings in RabbitMQ. `declare` and
+//! `claim` also mark the virtual host as belonging to this database (see `ownership.rs`).
+
 use broker::Topology;
 use clap::Subcommand;
 

@@ -1,3 +1,5 @@
+//! `overdue vectors`: prints the test vectors of the module `vectors`, or writes them into a folder.
+
 use std::path::PathBuf;
 
 use crate::failure::Failure;

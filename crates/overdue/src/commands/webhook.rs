@@ -1,3 +1,6 @@
+//! `overdue webhook`: lists the endpoints, and stops or resumes one. Running processes read the stops from the
+//! database.
+
 use clap::Subcommand;
 use order::Deadline;
 use serde::Serialize;

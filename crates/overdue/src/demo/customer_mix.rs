@@ -65,6 +65,7 @@ pub(super) fn timeouts() -> Vec<Lane> {
 
 pub(super) fn timeout_s(number: u32, behaviour: Behaviour) -> u64 {
     let mut one_per_order = TIMEOUTS_S.iter().flat_map(|&(seconds, orders)| repeat_n(seconds, orders));
+    // 7 and 20 have no common divisor, so any 20 orders in a row use each entry once, in mixed order.
     let seconds = one_per_order.nth(number as usize * 7 % 20).unwrap_or_default();
     if behaviour.acts() { seconds.max(TIMEOUT_OF_ACTING_MIN_S) } else { seconds }
 }

@@ -55,7 +55,7 @@ impl Deployment {
         let webhooks = WebhookSettings { webhooks: Some(gateway.endpoints()?) };
         let topology = webhooks.topology(&lane_settings.lanes())?;
         broker::declare(&topology, server).await?;
-        // Without a mark, for example because PostgreSQL does not report its identity, the roles warn.
+        // The demo also runs if the virtual host cannot be marked as belonging to this database; the roles then warn.
         drop(ownership::mark(&servers::single_client(&args.database)?, server, &topology).await);
         let (tuning, gateways, reminders) = gateway.settings()?;
         let settings = RoleSettings {

@@ -18,7 +18,7 @@ pub(super) struct DemoGateway {
     needs: Needs,
 }
 
-/// Needs of a shop.
+/// Configuration that differs between the shops of the demo.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Needs {
     /// Type of the events that the shop's own service receives.

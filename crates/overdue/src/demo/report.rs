@@ -13,7 +13,7 @@ pub(super) struct Report {
 /// Maximum number of broken rules in the summary.
 const RULES_MAX: usize = 8;
 
-/// Returns the word for a comparison.
+/// Returns the word with which the summary shows whether two figures match.
 pub(super) fn verdict(is_exact: bool) -> &'static str {
     if is_exact { "exact" } else { "WRONG" }
 }
@@ -50,7 +50,7 @@ pub(super) fn audit_fault(audit: &Audit) -> (bool, String) {
     (!audit.clean, format!("the audit has found {} broken rules", broken(audit).count()))
 }
 
-/// Returns the sentences of those faults that there are.
+/// Returns the sentences whose condition is true.
 pub(super) fn found<const N: usize>(faults: [(bool, String); N]) -> Vec<String> {
     faults.into_iter().filter(|(is_wrong, _)| *is_wrong).map(|(_, fault)| fault).collect()
 }

@@ -1,3 +1,5 @@
+//! Finding of `overdue doctor` about the difference between the clocks of this machine and of the database.
+
 use std::time::{Duration, Instant};
 
 use database::SqlxConnection;
@@ -7,8 +9,7 @@ use time::OffsetDateTime;
 
 use crate::failure::Failure;
 
-/// Maximum difference between the clocks of this machine and of the database. Up to five minutes, only the times in
-/// logs depend on the former.
+/// Difference between the clocks above which there is a finding. Up to five minutes, it affects only the times in logs.
 const SKEW_MAX: time::Duration = time::Duration::seconds(5);
 
 /// Maximum number of comparisons of the clocks.
@@ -25,6 +26,7 @@ pub(super) async fn compare_clocks(
     connection: &mut SqlxConnection,
     findings: &mut Vec<Finding>,
 ) -> Result<(OffsetDateTime, Instant), Failure> {
+    // Duration of the shortest query, this machine's time in the middle of it, and the database's time.
     let mut shortest: Option<(Duration, OffsetDateTime, OffsetDateTime)> = None;
     let mut read = None;
     for _ in 0..COMPARISONS_MAX {

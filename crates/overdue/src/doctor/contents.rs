@@ -44,8 +44,8 @@ pub(super) async fn examine_contents(
     let is_led = store::has_sweep_leader(client).await?;
     match sweep(&*settings.orders.store(client), is_led).await {
         Ok(finding) => findings.extend(finding),
-        // The examination of the shop reports that it cannot be reached. A watch refuses the list, which also tidies
-        // up.
+        // `shop.rs` reports a shop that cannot be reached. During a watch the list fails too, because listing remote
+        // orders also writes to the database.
         Err(_) if settings.orders.shop().is_some() => findings.extend(missing_sweep(is_led)),
         Err(error) => return Err(error.into()),
     }
@@ -85,7 +85,8 @@ async fn process_findings(client: &Client, settings: &LocalSettings<'_>) -> Resu
     Ok(findings)
 }
 
-/// The broker's findings name the queues that do not accept events, which therefore do not count here.
+/// Returns a finding if rows wait in the outbox for too long. Events that a queue has refused do not count, because the
+/// findings about the broker report them.
 async fn overdue_outbox(connection: &mut SqlxConnection) -> Result<Option<Finding>, Failure> {
     let (_, backlog) = relay::refused_events(connection).await?;
     let age = Duration::try_from_secs_f64(backlog.oldest_age_s).unwrap_or_default();
@@ -150,6 +151,7 @@ async fn stopped_endpoints(client: &Client) -> Result<Vec<Finding>, Failure> {
     Ok(StoppedEndpoints::new(client.clone()).all().await?.into_iter().map(finding).collect())
 }
 
+/// Returns a finding if the sweep cannot list overdue orders, or if no process leads it (`is_led`).
 async fn sweep(store: &dyn OrderStore, is_led: bool) -> Result<Option<Finding>, StoreError> {
     let page = PageRequest { grace: Duration::ZERO, after: None, orders_max: 1 };
     if store.overdue(&page).await?.is_none() {

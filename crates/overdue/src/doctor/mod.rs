@@ -61,7 +61,7 @@ pub(crate) struct Scope {
 }
 
 impl Scope {
-    /// Returns the deployment as a process with these settings knows it.
+    /// Returns the scope of a running process, for the console and the demo.
     pub(crate) fn of(settings: &RoleSettings, lanes: &LaneSettings, management: &ManagementSettings) -> Self {
         let RoleSettings { database, broker, webhooks, gateways, shop, reminders, late_payments, retention, .. } =
             settings.clone();

@@ -9,7 +9,7 @@ use crate::settings::{LatePaymentSettings, RetentionSettings};
 /// Number of settled orders from which their retention is mentioned.
 const MANY_ORDERS: i64 = 1_000_000;
 
-/// Returns the notes about a database. The findings name a database that cannot be queried.
+/// Returns the notes about a database. Errors are ignored, because `database.rs` reports them as findings.
 pub(super) async fn of_deployment(
     client: &Client,
     late_payments: LatePaymentSettings,

@@ -1,3 +1,6 @@
+//! The first part of the start of a process: chooses its roles and checks their settings, before it connects to a
+//! server.
+
 use std::sync::Arc;
 
 use broker::{Broker, BrokerRole, Topology};
@@ -31,7 +34,8 @@ pub(super) struct Context<'a> {
     pub(super) endpoints: Vec<Endpoint>,
     /// `None` if no role needs RabbitMQ.
     pub(super) broker: Option<Broker>,
-    /// Cancelled once the broker meets the requirements, or if there are none.
+    /// Signal that the broker has passed the checks of `requirements.rs`, or is not needed. Cancelling the token sends
+    /// the signal, and stops nothing.
     pub(super) is_broker_checked: CancellationToken,
     /// The queues and exchanges that the roles use.
     pub(super) topology: Topology,
@@ -94,7 +98,7 @@ impl<'a> Context<'a> {
         self.settings.mode.mode()
     }
 
-    /// Returns the order store for the mode of this process. `watching` makes that of a watch.
+    /// Returns the order store for the mode of this process. During a watch, `watching` creates it.
     pub(super) fn store(&self, client: &Client, watching: fn(OrderReader) -> WatchingStore) -> Arc<dyn OrderStore> {
         match self.mode() {
             Mode::Closing => self.orders.store(client),

@@ -1,5 +1,5 @@
-//! The heartbeat of a process: every five seconds it stores what the process has done, and reads the probes that
-//! operators have requested.
+//! The heartbeat of a process: every five seconds it stores its counters and circuit breakers in the database, for the
+//! console and `overdue doctor`. It also reads which open circuit breakers operators want to be probed now.
 
 use std::collections::HashMap;
 
@@ -30,7 +30,7 @@ pub(super) struct HeartbeatWriter {
     id: String,
     host: String,
     started_at: OffsetDateTime,
-    /// The last probe of each circuit that was made, with the time of its request.
+    /// Time of the last handled probe request per gateway or endpoint, so that each request causes one probe.
     probed: HashMap<(CircuitTarget, String), OffsetDateTime>,
     warnings: Throttle,
     /// True once the database has a row for this process.
@@ -51,7 +51,7 @@ impl HeartbeatWriter {
         }
     }
 
-    /// Stores heartbeats until `stop`, and then removes the process: it has ended on purpose, so nobody is to miss it.
+    /// Stores heartbeats until `stop`, and then removes the row of the process, so that it is not reported as missing.
     pub(super) async fn run(mut self, stop: CancellationToken) {
         self.store().await;
         while stop.run_until_cancelled(tokio::time::sleep(HEARTBEAT_EVERY)).await.is_some() {

@@ -20,7 +20,7 @@ use crate::failure::Failure;
 use crate::order_location::OrderLocation;
 use crate::servers;
 
-/// The parts of a process that its port serves, but for health and metrics.
+/// The parts of a process that its port serves besides health and metrics.
 pub(super) struct Pages {
     /// The role `api`.
     pub(super) orders: Option<OrderService>,
@@ -30,7 +30,8 @@ pub(super) struct Pages {
     pub(super) actions: TaskTracker,
 }
 
-/// Returns a future that serves the port until the process is to stop. `vitals` is for health checks and samples.
+/// Returns a future that serves the port until the process is to stop. `vitals` has the connections for health checks
+/// and for the metrics that are queried from the database.
 pub(super) fn serve(
     context: &Context<'_>,
     port: Port,

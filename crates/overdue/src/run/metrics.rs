@@ -101,6 +101,8 @@ fn worker_line(worker: &WorkerMetrics) -> String {
     if fired > 0 {
         line += &format!("; {fired} timers fired, {timers_rescued} of them found by the sweep");
     }
+    // An order is handed over when it moves to the due queue of the kind `gateway`, and held while its gateway cannot
+    // be queried.
     let (handed_over, calls) = (of(OutcomeKind::HandedOver), worker.gateway_calls.get());
     let (held, refunded) = (of(OutcomeKind::Held), worker.refunds_arrived.get());
     if handed_over + calls + held + refunded > 0 {

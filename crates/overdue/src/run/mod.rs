@@ -80,6 +80,7 @@ pub(crate) fn watch_signals(shutdown: &CancellationToken) -> Result<(), Failure>
     tokio::spawn(async move {
         let mut last = None;
         loop {
+            // The exit code is 128 plus the number of the signal, as in shells.
             let code = tokio::select! {
                 _ = terminate.recv() => 143,
                 _ = interrupt.recv() => 130,

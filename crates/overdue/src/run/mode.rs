@@ -12,7 +12,7 @@ use crate::failure::Failure;
 /// Time between two comparisons of a running process with the deployment.
 const COMPARE_EVERY: Duration = Duration::from_secs(5);
 
-/// Fails if processes run in the other mode. Silent ones get the time `grace` to send a heartbeat.
+/// Fails if processes run in the other mode. Processes without a recent heartbeat get the time `grace` to send one.
 pub(super) async fn refuse_other_mode(client: &Client, mode: Mode, grace: Duration) -> Result<(), Failure> {
     let differs = || async { Ok(Mode::of(client).await? != mode) };
     conflicting_process(client, grace, |_| true, differs).await?.map_or(Ok(()), |other| Err(conflict(mode, &other)))
@@ -21,7 +21,7 @@ pub(super) async fn refuse_other_mode(client: &Client, mode: Mode, grace: Durati
 /// Switches the deployment to this mode, unless it has it.
 pub(super) async fn enter(client: &Client, mode: Mode) -> Result<(), Failure> {
     while Mode::of(client).await? != mode {
-        // After an outage of the database, all processes are silent although they run.
+        // After an outage of the database, no process has a recent heartbeat, although they may all be running.
         refuse_other_mode(client, mode, SILENT_AFTER).await?;
         if store::switch_mode(client, mode, SILENT_AFTER).await?
             && let Some(period) = store::watch_period(client).await?.filter(|_| mode == Mode::Closing)

@@ -1,4 +1,5 @@
-//! Processes that run with a shared setting that this process would change.
+//! Search for a running process that disagrees with this one about a setting that all must share: the mode, or the rule
+//! for late payments.
 
 use std::time::{Duration, Instant};
 
@@ -8,9 +9,10 @@ use store::{ProcessRow, Processes, StoreError};
 /// Time between two readings of the heartbeats.
 const READ_EVERY: Duration = Duration::from_millis(500);
 
-/// Returns a process that runs while `differs` returns true, among those for which `counts` does. The heartbeat of one
-/// that was killed stays for some seconds, so this waits until each has either sent another one or become silent.
-/// Silent ones get the time `grace` to send one.
+/// Returns the name of a running process that prevents a change of the setting, or `None`. `differs` returns true while
+/// the database has another value than this process, and `counts` selects the processes that use the setting. The row
+/// of a killed process stays, so only a new heartbeat proves that a process runs. The search ends when no heartbeat is
+/// recent and the time `grace` has passed.
 pub(super) async fn conflicting_process<F: Future<Output = Result<bool, StoreError>>>(
     client: &Client,
     grace: Duration,

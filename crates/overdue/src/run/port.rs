@@ -51,8 +51,8 @@ impl Port {
         Ok(Some(Self { listener, address, token, management, read_database, console: None }))
     }
 
-    /// Returns who may open the console. `None` means that it is not served: no users are named, and others than this
-    /// machine can connect. That is an error if the role `is_required`.
+    /// Returns the rules for access to the console. `None` means that it is not served, because no users are configured
+    /// and other machines may connect, directly or through a proxy. If `is_required`, that is an error.
     pub(super) fn console_access(&self, settings: &HttpSettings, is_required: bool) -> Result<Option<Access>, Failure> {
         let access = settings.console.access()?;
         // With a token, clients may come from other machines through a proxy on this machine.

@@ -65,7 +65,8 @@ async fn check_database(context: &Context<'_>) -> Result<SqlxPool, Failure> {
     let relay_pool = servers::migrated_pool(&settings.database, Relay::CONNECTIONS, Purpose::Relay).await?;
     let client = servers::single_client(&settings.database)?;
     match context.mode() {
-        // A watch begins first, so that the following registrations change no order either.
+        // The watch begins first, so that the database already refuses changes of orders during the registrations
+        // below.
         Mode::Watching => mode::enter(&client, Mode::Watching).await?,
         Mode::Closing => mode::refuse_other_mode(&client, Mode::Closing, Duration::ZERO).await?,
     }

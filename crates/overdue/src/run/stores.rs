@@ -1,3 +1,5 @@
+//! Opens the order store and the timers for the roles of a process, and computes how many connections they need.
+
 use database::{Client, Purpose};
 use store::{Mode, Timers};
 use watch::WatchingStore;
@@ -33,8 +35,8 @@ impl Stores {
         Ok(Some(Self { client, orders, timers }))
     }
 
-    /// Opens the stores of the HTTP API. They have connections of their own, so that many requests leave the pipelines
-    /// theirs. Failures that one role finds are known to both.
+    /// Opens the stores of the HTTP API. They have connections of their own, so that many requests cannot take those of
+    /// the worker. They share the history of failures with the stores of `worker`.
     pub(super) fn of_api(context: &mut Context<'_>, worker: Option<&Self>) -> Result<Self, Failure> {
         let client = client(context, REQUEST_CONNECTIONS, "passive")?;
         let (orders, timers) = (context.store(&client, WatchingStore::new), Timers::new(client.clone()));

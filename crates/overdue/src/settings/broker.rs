@@ -1,3 +1,5 @@
+//! Settings of the connections to RabbitMQ and to its management API. `env.rs` describes the variables.
+
 use std::path::PathBuf;
 use std::time::Duration;
 

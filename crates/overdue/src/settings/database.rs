@@ -1,3 +1,5 @@
+//! Settings of the connections to Overdue's PostgreSQL database. `env.rs` describes the variables.
+
 use std::path::PathBuf;
 use std::time::Duration;
 

@@ -1,3 +1,5 @@
+//! Durations in flags and variables, and the value parsers that check their range for clap.
+
 use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;

@@ -1,3 +1,6 @@
+//! Credentials and URLs of the merchant's accounts at WeChat Pay, at Alipay and at the shop's payment service. `env.rs`
+//! describes the variables, and `src/gateways.rs` builds the clients from them.
+
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};

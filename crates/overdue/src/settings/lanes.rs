@@ -1,3 +1,6 @@
+//! Settings that determine the lanes: the shop's payment timeouts, and the number of shards, which are parallel sets of
+//! queues among which orders are divided by their ID.
+
 use clap::Args;
 use order::{Lane, Lanes, Shards};
 
@@ -17,8 +20,8 @@ pub(crate) struct LaneSettings {
 enum PaymentTimeout {
     /// A timeout, which gets a lane.
     Lane(Lane),
-    /// The word `few`: Overdue's own messages have lanes of the same lengths as those of other publishers, and no
-    /// others.
+    /// The word `few`: Overdue's own messages use only the lane lengths that other publishers have, for a RabbitMQ that
+    /// allows few queues.
     FewLanes,
 }
 

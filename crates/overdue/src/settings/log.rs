@@ -1,3 +1,5 @@
+//! Settings of logs and traces, which `telemetry.rs` applies. `env.rs` describes the variables.
+
 use clap::{Args, ValueEnum};
 use url::Url;
 

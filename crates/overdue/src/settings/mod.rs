@@ -1,5 +1,5 @@
-//! Command-line flags and environment variables, with a file for each part of the program. Defaults are defined in the
-//! crates that use them.
+//! Command-line flags and environment variables, with a file for each part of the program. `#[arg(variable = …)]` ties
+//! a flag to its variable in `env.rs`, which also has its help text. Defaults are defined in the crates that use them.
 
 mod authorities;
 mod broker;

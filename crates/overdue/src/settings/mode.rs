@@ -1,3 +1,5 @@
+//! The flag `--watch`: whether a process closes orders, or only records what it would do.
+
 use clap::Args;
 use clap::builder::BoolishValueParser;
 use store::Mode;

@@ -1,3 +1,6 @@
+//! The roles that `overdue run` can start, all their settings, and the conversion into those of the relay, the worker
+//! and the sweep.
+
 use clap::{Args, ValueEnum};
 use database::answer_timeout;
 use order::{COALESCE_WINDOW, Lanes};

@@ -1,3 +1,6 @@
+//! Secrets that are set either directly or as the path of a file, such as `OVERDUE_AMQP_URL` and
+//! `OVERDUE_AMQP_URL_FILE`.
+
 use std::path::{Path, PathBuf};
 
 use secrecy::{ExposeSecret, SecretString};

@@ -1,3 +1,6 @@
+//! Test vectors of `docs/vectors/decisions.json`: the result of `order::decide` for each status of an order and each
+//! answer of its gateway (`Verdict`), before and at the deadline.
+
 use order::{
     Deadline, Decision, GatewayReport, Money, OrderFacts, OrderStatus, ParkReason, PaymentFacts, PaymentState, Prepay,
     Receipt, Verdict, decide,

@@ -1,3 +1,5 @@
+//! Test vectors of `docs/vectors/events.json`: routing key and body of four events of an order.
+
 use broker::{Event, OutgoingMessage};
 use order::EventKind::{OrderClosed, OrderExpiring, OrderPaid, PaymentLate};
 use order::{Deadline, OrderId};

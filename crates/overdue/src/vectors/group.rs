@@ -1,3 +1,5 @@
+//! Types in which the files of this folder return their test vectors to `mod.rs`.
+
 use serde_json::Value;
 
 /// Test: its comment, true if its input is valid, and the fields with input and output.

@@ -1,3 +1,5 @@
+//! Test vectors of `docs/vectors/ids.json`: valid and invalid order IDs.
+
 use data_encoding::BASE64;
 use order::{BadOrderId, OrderId};
 use serde_json::json;

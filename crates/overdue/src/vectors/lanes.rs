@@ -1,3 +1,6 @@
+//! Test vectors of `docs/vectors/lanes.json`: the shard (set of queues) of an order ID, and the hop, which is the next
+//! lane of a message with a given time left.
+
 use std::time::Duration;
 
 use order::{Hop, Lanes, Shards};

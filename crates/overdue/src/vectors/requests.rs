@@ -1,3 +1,5 @@
+//! Test vectors of `docs/vectors/requests.json`: requests to the HTTP API, with the expected status and kind of error.
+
 use api::ProblemKind::{
     self, IdempotencyKeyMissing, IdempotencyKeyReused, IllegalOrderId, InvalidOrder, MalformedBody, NoSuchResource,
     NotEnoughStock, OrderExists, OrderNotPending, UnknownOrder,

@@ -1,3 +1,6 @@
+//! Test vectors of `docs/vectors/signatures.json`: valid and invalid signatures of calls and webhooks. `first` is the
+//! first line of the signed text (see `signed::hmac_signature`).
+
 use secrecy::SecretString;
 use serde_json::{Value, json};
 use signed::hmac_signature;

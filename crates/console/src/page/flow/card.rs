@@ -1,4 +1,5 @@
-//! Content of the picture's cards: a figure for each part of the way, and the problems there.
+//! Content of the six cards in the picture on the first page, one for each place that orders pass or end in. A card has
+//! a figure, notes below it, and marks: short texts that name the problems there.
 
 use std::time::Duration;
 
@@ -50,7 +51,8 @@ pub(crate) struct FlowFacts {
     pub(crate) closed_per_second: Option<f64>,
 }
 
-/// Returns the cards in the order in which an order passes them: outbox, lanes, memory, and the three ends of its way.
+/// Returns the cards in the order in which an order passes them: outbox, lanes, the workers' memory, and then the three
+/// ends: closed, paid and parked.
 pub(super) fn cards(l: &Layout, problems: &[Problem], facts: &FlowFacts) -> [Card; 6] {
     let builder = CardBuilder { l, texts: flow::texts(l.language()), problems, facts };
     [builder.outbox(), builder.lanes(), builder.memory(), builder.closed(), builder.paid(), builder.parked()]

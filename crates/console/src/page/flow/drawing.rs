@@ -1,4 +1,5 @@
-//! Places of the cards and arrows, in SVG units. At the usual width of the page a unit is about a pixel.
+//! Layout of the picture on the first page: positions of the cards of `card.rs` and of the arrows, in SVG units. At the
+//! usual width of the page a unit is about a pixel. The ends are the last three cards: closed, paid and parked.
 
 use super::card::{Bar, Card};
 use super::line_breaks::{lines, width_of};
@@ -84,7 +85,7 @@ pub(super) fn wide(cards: &[Card; 6]) -> Drawing {
         [(outbox, 214), (lanes, 280), (memory, 214)].map(|(card, width)| placed(card, width, Style::Tall));
     let mut ends: Vec<PlacedCard> = ends.iter().map(|card| placed(card, 262, Style::Flat)).collect();
     let (column_gap, branch_gap, end_gap) = (30, 44, 12);
-    // The second end is level with the way, so that its arrow is straight.
+    // The second end is level with the first three cards, so that its arrow is straight.
     let above = ends[0].height + end_gap + ends[1].height / 2;
     let below = ends[1].height - ends[1].height / 2 + end_gap + ends[2].height;
     let tallest = columns.iter().map(|card| card.height).max().unwrap_or(0);

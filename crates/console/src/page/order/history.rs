@@ -1,3 +1,6 @@
+//! The history on an order's page. It merges the order's timeline (log, refunds, timers), its payments, operators'
+//! actions, parked messages, and the trail: the steps that relay, worker and webhooks have recorded in the step log.
+
 use store::{ActionRow, ParkedEntry};
 use time::OffsetDateTime;
 
@@ -12,6 +15,7 @@ pub(super) struct HistoryEntry {
     pub(super) title: String,
     pub(super) detail: String,
     pub(super) actor: String,
+    /// CSS class for the colour: `good`, `warn`, `bad` or `plain`.
     pub(super) tone: &'static str,
     pub(super) href: Option<String>,
 }
@@ -27,6 +31,7 @@ pub(super) fn history(records: &OrderRecords, l: &Layout) -> Vec<HistoryEntry> {
         let detail = if entry.detail == entry.what { "" } else { &entry.detail };
         entries.push(HistoryEntry::new(entry.at, title, detail, &actor, tone));
     }
+    // `prepay` is `none` as long as the gateway has not been called to create the trade.
     let payments = records.order.iter().flat_map(|order| &order.payments);
     for payment in payments.filter(|payment| payment.prepay != "none") {
         let title = t.history_payment_begun;

@@ -1,3 +1,6 @@
+//! The prediction on an order's page of what happens to it next. The trail (`records.steps`) is the past: steps that
+//! processes have recorded, such as `relayed` (published by the relay) and `sent_on` (published again by a worker).
+
 use order::{Deadline, Hop, Lanes, TimerState};
 use shop::OrderView;
 use time::OffsetDateTime;
@@ -113,6 +116,7 @@ fn pending_steps(
         return steps;
     }
     let mut steps = Vec::new();
+    // Lanes can be predicted only if no timeout of the order waits in the outbox.
     if records.in_outbox.0 == 0 {
         for (at, next_lane) in hops(published_at(order, records), due, lanes).into_iter().filter(|(at, _)| *at > now) {
             let text = next_lane.map_or_else(|| t.next_lane.to_owned(), |lane| fill(t.next_hop, &[&lane]));

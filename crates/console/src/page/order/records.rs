@@ -11,11 +11,12 @@ pub(super) struct OrderRecords {
     pub(super) order: Option<OrderView>,
     pub(super) timeline: Vec<TimelineEntry>,
     pub(super) timers: Vec<Timer>,
+    /// The trail: steps that relay, worker and webhooks have recorded for the order, such as a query to its gateway.
     pub(super) steps: Vec<OrderStepRow>,
     pub(super) actions: Vec<ActionRow>,
     pub(super) parked: Vec<ParkedEntry>,
     pub(super) refunds: Vec<RefundRecord>,
-    /// Timeouts and events in the outbox.
+    /// Numbers of the order's timeouts and of its events in the outbox.
     pub(super) in_outbox: (i64, i64),
 }
 

@@ -1,3 +1,5 @@
+//! Page that asks before parked messages are requeued, dropped or restored.
+
 use askama::Template;
 use axum::response::Response;
 use store::{ParkedState, ParkedTable};

@@ -1,3 +1,5 @@
+//! Page of the parked messages with one row per reason, and the actions on them that are still running.
+
 use askama::Template;
 use axum::response::Response;
 use store::ParkedGroup;

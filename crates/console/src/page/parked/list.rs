@@ -1,3 +1,5 @@
+//! Page that lists parked or dropped messages: all, those of a reason, or those of an order.
+
 use askama::Template;
 use axum::response::Response;
 use store::{ParkedEntry, ParkedFilter, ParkedState, ParkedTable, StoreError};

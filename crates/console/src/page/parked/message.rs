@@ -1,3 +1,5 @@
+//! Page of one parked message, with its headers and body.
+
 use askama::Template;
 use axum::extract::Path;
 use axum::response::Response;

@@ -1,5 +1,5 @@
-//! Changes of the registered gateways. They must leave every trade that a customer can still pay at the account where
-//! it began.
+//! `overdue gateway default` and `overdue gateway forget`, which change the gateways that are registered in the
+//! database. A trade that a customer can still pay must go on being queried at the merchant account where it began.
 
 use clap::ValueEnum;
 use database::Client;
@@ -40,7 +40,7 @@ pub(super) async fn set_default(client: &Client, name: GatewayName, keeps_trades
         if let Some(owner) = previous.foreign_owner(&store::table_places(client).await?) {
             return Err(of_a_copy(&previous.name, &owner));
         }
-        // During a first watch, no trade depends on Overdue yet.
+        // No trade depends on Overdue if it has only watched so far.
         if !store::watch_period(client).await?.is_some_and(|period| period.is_first && period.mode() == Mode::Watching)
         {
             keep_default_trades(client, &previous.name, name, keeps_trades).await?;
@@ -58,8 +58,8 @@ pub(super) async fn set_default(client: &Client, name: GatewayName, keeps_trades
     Ok(())
 }
 
-/// Records the payments of pending orders at the previous default gateway, if there are none or the operator wants
-/// that.
+/// Adds rows to `payments` for the pending orders that have none, so that the previous default gateway is still queried
+/// about them. Fails if there are such orders and `is_wanted` (`--keep-trades`) is false.
 async fn keep_default_trades(client: &Client, previous: &str, name: &str, is_wanted: bool) -> Result<(), Failure> {
     let trades = store::unrecorded_trades(client).await?;
     if trades.count > 0 && !is_wanted {
@@ -82,7 +82,8 @@ pub(super) async fn forget(client: &Client, name: &str, Trades { gone, copy }: T
     };
     let places = store::table_places(client).await?;
     match (gateway.foreign_owner(&places), copy) {
-        // A snapshot of a whole server cannot be distinguished from the original, but nobody works on it yet.
+        // A snapshot of a whole server has the identity of the original, so `--copy` is also accepted for a database
+        // that seems to be the original, unless processes are running on it.
         (None, true) if Processes::new(client.clone()).all().await?.iter().any(|process| !process.is_silent()) => {
             let advice = "processes are using this database, so it does not seem to be a copy for tests. If it is, \
                           stop them, and try again after a minute";
@@ -129,7 +130,8 @@ fn of_a_copy(name: &str, owner: &str) -> Failure {
     ))
 }
 
-/// Lets another account take the place of this one, which keeps its trades, and returns the refusal to delete it.
+/// Returns the refusal to delete an account with open trades. Also permits another account to replace it; the trades
+/// then stay with this one.
 async fn keep(client: &Client, gateway: &RegisteredGateway, trades: &OpenTrades) -> Result<Failure, Failure> {
     let name = &gateway.name;
     let settings = match store::gateway_of(name) {

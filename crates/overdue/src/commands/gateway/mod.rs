@@ -1,3 +1,6 @@
+//! `overdue gateway`: lists and changes the accounts at payment gateways that processes have registered in the
+//! database, and tests a shop's payment service.
+
 mod change;
 
 use std::time::Duration;

@@ -1,3 +1,6 @@
+//! `overdue order close-old`: lets the sweep close held orders. An order is held, and stays pending, if it was overdue
+//! before Overdue first ran, or more than an hour before a watch ended.
+
 use clap::Args;
 use database::Client;
 use store::OrderLocation;
@@ -19,7 +22,7 @@ pub(crate) struct OldStock {
     without_stock: bool,
 }
 
-/// Lets the orders close that were overdue before the first start, or long before the switch from watching.
+/// Releases the held orders to the sweep, and prints their number.
 pub(super) async fn close_old(database: &DatabaseSettings, stock: &OldStock) -> Result<(), Failure> {
     match release(&servers::migrated_client(database).await?, stock).await? {
         0 => print("no order was overdue before Overdue first ran on this database"),

@@ -1,3 +1,5 @@
+//! `overdue order create`: creates an order with the order service of the crate `shop`.
+
 use order::{LatePayments, OrderId, ReminderTimes};
 use shop::{Item, NewOrder, OrderOptions};
 

@@ -1,3 +1,5 @@
+//! `overdue order`: commands for single orders, which call the order service of the crate `shop`, and `close-old`.
+
 mod close_old;
 mod create;
 mod orders;

@@ -1,3 +1,5 @@
+//! The database connection of the `overdue order` commands that create or change an order.
+
 use database::SqlxConnection;
 use order::OrderId;
 

@@ -1,3 +1,5 @@
+//! Flags with which the `overdue parked` commands select messages.
+
 use order::{OrderId, TimerId};
 use store::{ParkedFilter, ParkedState, ParkedTable};
 use worker::ParkedSelection;

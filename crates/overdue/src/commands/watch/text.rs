@@ -1,4 +1,5 @@
-//! Report of the watch as text: a section per question, and the verdict.
+//! The report of `overdue watch` as text: a section per question, and then whether anything speaks against the switch.
+//! The switch ends the watch, so that Overdue closes orders in place of the shop's own job.
 
 use std::time::Duration;
 
@@ -107,6 +108,8 @@ fn stock(sample: &StockSample) -> String {
     }
 }
 
+/// Returns what a switch now would do with the overdue orders. Held orders stay pending until an operator releases
+/// them.
 fn switch(Report { pending, own_timeout, .. }: &Report) -> Vec<String> {
     let mut answers = match pending {
         Some(PendingOrders { close_at_once, held, .. }) => vec![

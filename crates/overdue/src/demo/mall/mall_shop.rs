@@ -68,6 +68,8 @@ impl MallShop {
         Err(anyhow::anyhow!("the shop's own service receives no more events").into())
     }
 
+    /// Returns the order of customer `number`. The arithmetic only varies SKUs, quantities, coupons and points, in the
+    /// same way in every run.
     pub(super) fn order(&self, number: u32) -> NewOrder {
         let mut lines: Vec<Line> = (0..=number % 3)
             .map(|line| Line { sku: (number + line * 31) % self.opening.skus + 1, quantity: 1 + (number + line) % 3 })

@@ -30,8 +30,8 @@ use crate::output::print;
 use crate::servers;
 use crate::settings::{DatabaseSettings, ShopDatabaseSettings, ShopSettings};
 
-/// The shop's own service records payments whose notification was lost. Orders last seconds, so Overdue waits as
-/// briefly before it queries a trade again that Alipay does not have.
+/// The shop's own service receives `payment.unrecorded`, and records the payment whose notification was lost. The flags
+/// shorten the waits before Overdue queries a missing trade again, because orders last only seconds.
 const NEEDS: Needs = Needs {
     event: "payment.unrecorded",
     flags: &["--gateway-not-found-gap", "500ms", "--gateway-look-again-after", "5s"],
@@ -86,7 +86,8 @@ async fn play_at(args: &Args, server: &Broker, database: ShopDatabaseSettings) -
 
 async fn sell(args: &Args, server: &Broker, database: ShopDatabaseSettings, mall: &Mall) -> Result<Report, Failure> {
     let arrivals = Arrivals::of(args.orders);
-    // More than enough for all orders. The IDs of the orders follow the time, so that each demo has others.
+    // Stock and coupons suffice for all orders. Order IDs start from the current time, so that no demo repeats those of
+    // an earlier one.
     let opening = Opening {
         skus: args.skus,
         pieces: (arrivals.orders_max() / args.skus + 1) * 10,
@@ -143,7 +144,8 @@ async fn refuse_other_shop(settings: &DatabaseSettings) -> Result<(), Failure> {
     }
 }
 
-/// Waits until Overdue searches for new orders. It would leave orders alone that were overdue before.
+/// Waits until Overdue has begun to search the shop's tables, because it does not close orders that were overdue before
+/// that.
 async fn wait_for_search(settings: &DatabaseSettings) -> Result<(), Failure> {
     let search = ShopSearch::new(servers::single_client(settings)?);
     while search.state().await?.position.is_none() {

@@ -1,3 +1,6 @@
+//! The shop file of the demo: `examples/shops/mall.toml`, which describes mall's tables to Overdue, with shorter
+//! timeouts.
+
 use mall_sim::Timeouts;
 
 /// Time that customers have to pay. The shop has two, because the demo shows that a short timeout does not wait for a
@@ -10,6 +13,7 @@ const MINUTES: &str = "\nminutes = 120\n";
 /// Returns the file of mall that comes with Overdue, with timeouts of seconds.
 pub(super) fn text() -> String {
     let Timeouts { normal_s, flash_sale_s } = TIMEOUTS;
+    // The value is an SQL expression in minutes. `order_type = 1` is a flash sale.
     mysql::MALL.replace(MINUTES, &format!("\nminutes = \"if(order_type = 1, {flash_sale_s}, {normal_s}) / 60e0\"\n"))
 }
 

@@ -18,8 +18,8 @@ use crate::failure::Failure;
 use crate::servers;
 use crate::settings::defaults;
 
-/// The shop's own service passes reminders on to customers. Orders last seconds, so Overdue waits as briefly before it
-/// queries a trade again that a gateway does not have.
+/// The shop's own service receives the reminders and passes them on to customers. The flags shorten the time of the
+/// reminder, and the wait before Overdue queries a missing trade again, because orders last only seconds.
 const NEEDS: Needs =
     Needs { event: "order.expiring", flags: &["--remind-before", "3s", "--gateway-look-again-after", "2s"] };
 

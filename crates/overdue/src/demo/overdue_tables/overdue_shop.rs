@@ -99,6 +99,7 @@ impl OverdueShop {
         }
     }
 
+    /// Returns the order of customer `number`. The arithmetic only varies SKUs, quantities and amounts.
     fn order(&self, number: u32, behaviour: Behaviour) -> NewOrder {
         let items = (0..=number % 3)
             .map(|line| Item { sku: self.sku(number + line * 31), quantity: i64::from(1 + (number + line) % 3) });

@@ -1,3 +1,5 @@
+//! Background task that reads which merchant accounts at payment gateways are registered in the database.
+
 use std::time::Duration;
 
 use database::Client;
@@ -23,7 +25,8 @@ pub(super) async fn follow(client: Client, gateways: Gateways, shutdown: Cancell
     }
 }
 
-/// Reads the registered accounts, and at the first call the places of the database, which stay the same.
+/// Passes the registered accounts to the gateways. `places` identify this database, which shows whether an account was
+/// only copied with it. They do not change, so they are read once.
 async fn assign(client: &Client, gateways: &Gateways, places: &mut Option<Vec<TablePlace>>) -> Result<(), StoreError> {
     let places = match places {
         Some(places) => places,

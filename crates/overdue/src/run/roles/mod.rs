@@ -51,10 +51,11 @@ pub(crate) struct Roles {
     _tidying: Option<AbortOnDropHandle<()>>,
 }
 
-/// Connections for storing the way of orders, for reminders, and for deleting old rows.
+/// Connections for the step log (the history of each order that the console shows), for reminders, and for deleting old
+/// rows.
 const STEP_LOG_CONNECTIONS: usize = 1;
 
-/// Connections for heartbeats, health and samples.
+/// Connections for heartbeats, health checks, queried metrics, and for following the settings that all processes share.
 const VITAL_CONNECTIONS: usize = 2;
 
 impl Roles {

@@ -1,8 +1,8 @@
 use database::Client;
 use finding::Finding;
 
-/// Logs missing indexes and faults of views, which slow the roles down or stop them. A shop that brings its own
-/// tables sees them on the first day this way.
+/// Logs missing indexes and faults of views at the start of a process. They slow the roles down or stop them, and
+/// mostly concern shops that put views over their own tables in place of Overdue's.
 pub(super) async fn warn_of_findings(client: Client) {
     let warn = |Finding { object, problem, advice }| tracing::warn!(advice, "{object} {problem}");
     match store::slow_lookups(&client).await {

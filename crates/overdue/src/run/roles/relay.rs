@@ -8,7 +8,7 @@ use crate::run::tasks::Tasks;
 
 /// Starts the role that sends the outbox to RabbitMQ.
 pub(super) fn start(context: &Context<'_>, pool: SqlxPool, broker: Broker, tasks: &mut Tasks) -> RelayMetrics {
-    // The relay works without it, so an invalid URL is reported only where the HTTP server needs one.
+    // The relay works without the management API, so an invalid URL is reported only where the HTTP server needs one.
     let management = context.http.management.management().ok().flatten();
     let relay = Relay::new(pool, broker, context.lanes.clone(), context.settings.relay()).with_management(management);
     let metrics = relay.metrics();

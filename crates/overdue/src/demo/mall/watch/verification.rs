@@ -1,4 +1,5 @@
-//! Comparison of the report with the shop's tables and the trades at Alipay, order by order.
+//! The final check of `overdue demo --watch`: compares the report of the watch with the shop's tables and the trades at
+//! Alipay, order by order. The job is the shop's own cron job, which closes the orders during the watch.
 
 use std::collections::{BTreeMap, BTreeSet};
 

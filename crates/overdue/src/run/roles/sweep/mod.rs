@@ -13,9 +13,9 @@ use crate::run::context::Context;
 use crate::run::stores::Stores;
 use crate::run::tasks::Tasks;
 
-/// Starts the role that closes overdue orders, and fires timers, whose message was lost. It also finds the orders in
-/// tables of the shop, and those of a watch, and deletes old orders. The returned task settles stock and deletes other
-/// old rows over the client `tidy`, until it is dropped.
+/// Starts the sweep: the role that closes overdue orders and fires overdue timers whose message was lost. One process
+/// at a time leads it, and also runs `search.rs`, `prune.rs` and `tidy.rs`. `tidy` has the connection for the last two.
+/// The work of `tidy.rs` ends when the returned handle is dropped.
 pub(super) fn start(context: &Context<'_>, stores: &Stores, tidy: Client, tasks: &mut Tasks) -> AbortOnDropHandle<()> {
     let Stores { client, mut orders, timers } = stores.clone();
     if context.mode() == Mode::Watching {

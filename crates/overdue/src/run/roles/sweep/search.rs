@@ -1,5 +1,6 @@
-//! Searches for orders that the leader of the sweep makes: in tables of the shop, for reminders, for a watch, and after
-//! its end.
+//! Searches that the leader of the sweep runs: for new orders in the shop's tables, and for orders in the shop's
+//! service that need a reminder soon. It also runs the `Follower`, which reads the shop's orders during a watch, and
+//! gives the pending ones timeouts when a watch begins or ends.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,7 +33,7 @@ pub(super) async fn run(
         }
     };
     if period.as_ref().map_or(Mode::Closing, |period| period.mode()) != mode {
-        // The process is about to end.
+        // The deployment has changed its mode, so `mode::follow` is about to end this process.
         return;
     }
     let is_leader = move || metrics.sweep_leader.get() == 1;

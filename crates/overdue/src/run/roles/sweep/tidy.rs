@@ -1,4 +1,5 @@
-//! Work beside the sweep, done by its leader: settles stock after changes by SQL, and deletes old rows.
+//! Work of the leader of the sweep: corrects the stock of orders that the shop's own SQL has deleted or reopened, and
+//! deletes old rows.
 
 use std::time::{Duration, Instant};
 
@@ -19,7 +20,7 @@ const SEARCHES_PER_DELETION: u32 = 60;
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// Starts the work, which ends when the returned handle is dropped. `metrics` show whether this process leads the
-/// sweep. During a watch, the stock waits for the switch.
+/// sweep. The stock is not corrected during a watch.
 pub(super) fn start(client: Client, metrics: WorkerMetrics, mode: Mode) -> AbortOnDropHandle<()> {
     AbortOnDropHandle::new(tokio::spawn(async move {
         let warnings = Throttle::default();
@@ -54,9 +55,9 @@ async fn settle_stock(client: &Client) -> Result<(), StoreError> {
     store::return_freed_stock(client).await
 }
 
-/// Deletes old heartbeats, actions, notes about stock, and steps of orders.
+/// Deletes old heartbeats, operators' actions, notes about orders without reserved stock, and entries of the step log.
 async fn delete_old_rows(client: &Client) -> Result<(), StoreError> {
-    // By a wrong clock, any row could be old.
+    // If the clocks of process and database differ, recent rows could seem old.
     if store::clock_difference(client).await?.is_some() {
         return Ok(());
     }
