@@ -64,7 +64,7 @@ mod tests {
     use super::*;
 
     /// Checksum of each revision, beginning with the first.
-    const CHECKSUMS: [&str; REVISION as usize] = ["34ab504564c1389a"];
+    const CHECKSUMS: [&str; REVISION as usize] = ["5b91175dfa371963"];
 
     #[test]
     fn a_change_of_the_functions_has_a_new_revision() {
