@@ -189,7 +189,7 @@ impl ChangedRows {
 }
 
 impl Columns {
-    /// Returns the columns of the primary key, and all columns as texts, each after a comma but the first.
+    /// Returns the columns of the primary key, and all columns as texts, as two lists for a `select`.
     fn selected(&self, alias: &str) -> (String, String) {
         let alias = quoted(alias);
         let keys: Vec<String> = self.key.iter().map(|column| format!("{alias}.{}", quoted(column))).collect();

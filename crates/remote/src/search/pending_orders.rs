@@ -39,7 +39,7 @@ impl OrderSearch {
     /// or refunded.
     async fn read_late_trades(&self) -> Result<(), StoreError> {
         loop {
-            let closed = self.intake.closes.recorded(ORDERS_MAX).await?;
+            let closed = self.intake.closes.due_for_recheck(ORDERS_MAX).await?;
             if closed.is_empty() {
                 return Ok(());
             }

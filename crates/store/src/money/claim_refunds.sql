@@ -20,12 +20,14 @@ from due
 where r.refund_no = due.refund_no
 returning r.refund_no, r.order_id, r.gateway, r.trade_no, r.transaction_id, r.amount_minor, r.currency, r.reason,
           r.state, r.attempts,
-          -- `is_kept` is true if the shop has since marked the order as paid with this payment, which then must not be refunded. If the
-          -- order names no transaction, that is assumed for a late payment, until an operator has the refund retried.
+          -- `is_late`: the order had ended before the payment arrived, as the reason from record_payments.sql shows, and no operator has
+          -- retried the refund. `is_kept`: the refund must not be requested, because the shop has since marked the order as paid with this
+          -- transaction, or without any while `is_late` holds.
           r.state = 'requested' and exists (
               select from orders o
               where o.id = r.order_id collate "default" and o.status::text = 'paid'
                 and (o.transaction_id = r.transaction_id
-                     or (o.transaction_id is null and r.retried_at is null and r.reason like 'the order was % before the payment arrived'))) as is_kept,
+                     or (o.transaction_id is null and r.retried_at is null
+                         and r.reason like 'the order was % before the payment arrived'))) as is_kept,
           r.retried_at is null and r.reason like 'the order was % before the payment arrived' as is_late,
           extract(epoch from clock_timestamp() - coalesce(r.retried_at, r.created_at))::float8 as age_s

@@ -14,7 +14,7 @@ use time::OffsetDateTime;
 /// The circuit breaker opens:
 ///
 /// - at once if the gateway refuses our credentials, because that affects every order;
-/// - if the gateway refuses calls about two trades in a row; for one, the order itself may be at fault;
+/// - if calls about two trades in a row fail as `Misconfigured`; for one, the order itself may be at fault;
 /// - if many calls in a row, about several trades, get no usable answer.
 ///
 /// While it is open, it admits one call at a time as a probe, and no order spends an attempt.
@@ -38,8 +38,8 @@ struct LastCalls {
     fault: Option<(OffsetDateTime, String)>,
     /// Time of the last usable answer.
     answered_at: Option<OffsetDateTime>,
-    /// First trade that was refused since the last usable answer.
-    refused: Option<String>,
+    /// First trade that was `Rejected` since the last usable answer.
+    first_rejected: Option<String>,
 }
 
 #[derive(Debug)]
@@ -61,8 +61,8 @@ enum State {
     },
 }
 
-/// Trades or refunds for which the gateway has refused calls since its last usable answer. Either our settings or these
-/// trades are at fault.
+/// Trades or refunds whose calls have failed as `Misconfigured` since the last usable answer. Either our settings or
+/// these trades are at fault.
 type Suspects = HashSet<String>;
 
 const SUSPECTS_MAX: usize = 1_000;
@@ -124,23 +124,23 @@ impl CircuitBreaker {
     /// Records the result of a call; `None` means success. Returns true if a failure is the trade's own, and false if
     /// it affects every trade.
     pub(crate) fn record(&self, permit: &CallPermit<'_>, about: &str, fault: Option<&GatewayFault>) -> bool {
-        // A gateway that refuses a single trade or refund is available. It has no reason to refuse queries about
-        // several.
+        // `Rejected` is about a single trade or refund, and never opens the circuit breaker. Operators see it as a
+        // failure of the gateway only if queries about two different trades were rejected.
         let is_rejected = matches!(fault, Some(GatewayFault::Rejected { .. }));
-        if !is_rejected || (self.call == QUERY && self.last_calls().has_refused_another(about)) {
+        if !is_rejected || (self.call == QUERY && self.last_calls().has_rejected_another(about)) {
             self.last_calls().add(fault);
         }
         let (mut state, gateway, call) = (self.state(), &self.gateway, self.call);
         let is_unauthenticated = matches!(fault, Some(GatewayFault::Unauthenticated(_)));
-        let is_refusal = is_unauthenticated || matches!(fault, Some(GatewayFault::Misconfigured(_)));
+        let blames_settings = is_unauthenticated || matches!(fault, Some(GatewayFault::Misconfigured(_)));
         let is_unusable = matches!(fault, Some(GatewayFault::Transient(_) | GatewayFault::Protocol(_)));
         match &mut *state {
-            State::Closed { failures, failed, suspects } if is_refusal || is_unusable => {
+            State::Closed { failures, failed, suspects } if blames_settings || is_unusable => {
                 *failures += 1;
                 if failed.len() < 2 {
                     failed.insert(about.to_owned());
                 }
-                if is_refusal {
+                if blames_settings {
                     suspects.insert(about.to_owned());
                 }
                 let has_many_failures = *failures >= FAILURES_MAX && failed.len() > 1;
@@ -167,11 +167,11 @@ impl CircuitBreaker {
             // A call that is no probe was in flight when the circuit breaker opened.
             State::Open { .. } if permit.probe_of.is_none() => fault.is_none(),
             State::Open { fault: last_fault, suspects, delays, next_probe, .. } => {
-                if is_refusal || is_unusable || matches!(fault, Some(GatewayFault::RateLimited(_))) {
+                if blames_settings || is_unusable || matches!(fault, Some(GatewayFault::RateLimited(_))) {
                     let delay = delays.next_delay();
                     *next_probe = Instant::now() + delay;
                     *last_fault = fault.map(ToString::to_string).unwrap_or_default();
-                    if is_refusal && suspects.len() < SUSPECTS_MAX {
+                    if blames_settings && suspects.len() < SUSPECTS_MAX {
                         suspects.insert(about.to_owned());
                     }
                     let (fault, retry_in_ms) = (last_fault.as_str(), delay.as_millis());
@@ -239,9 +239,9 @@ impl CircuitBreaker {
 }
 
 impl LastCalls {
-    /// Notes that a trade was refused. Returns true if another one was refused before.
-    fn has_refused_another(&mut self, about: &str) -> bool {
-        self.refused.get_or_insert_with(|| about.to_owned()) != about
+    /// Notes that a trade was rejected. Returns true if another one was rejected before.
+    fn has_rejected_another(&mut self, about: &str) -> bool {
+        self.first_rejected.get_or_insert_with(|| about.to_owned()) != about
     }
 
     fn add(&mut self, fault: Option<&GatewayFault>) {
@@ -251,7 +251,7 @@ impl LastCalls {
                 self.failures = self.failures.saturating_add(1);
                 self.fault = Some((now, fault.to_string()));
             }
-            None => (self.failures, self.answered_at, self.refused) = (0, Some(now), None),
+            None => (self.failures, self.answered_at, self.first_rejected) = (0, Some(now), None),
         }
     }
 }

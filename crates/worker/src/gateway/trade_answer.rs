@@ -66,8 +66,8 @@ impl TradeAnswers {
     /// Removes the answer about a payment that has been recorded. Returns true if answers about other trades of the
     /// order are left, so that it must be settled by them, too.
     ///
-    /// Returns false if the payment was recorded before in this batch. It could not pay the order then, which stays
-    /// pending and would be queried without end.
+    /// Returns false if the payment was recorded before in this batch. That left the order pending, so another round
+    /// would do the same, without end.
     pub(crate) fn remove_recorded(&mut self, payment: &Payment) -> bool {
         let Payment { id, gateway, trade_no, .. } = payment;
         let Some(answers) = self.by_order.get_mut(id) else { return false };
@@ -91,8 +91,8 @@ impl TradeAnswer {
         let applies = |order: &OrderFacts| {
             let pending = order.status == OrderStatus::Pending;
             let same_deadline = !pending || order.deadline == *deadline;
-            let is_open = |now: &PaymentFacts| pending || now.state != PaymentState::Paid;
-            let same = |now: &PaymentFacts| now.is_of_trade(queried) && now.prepay == queried.prepay && is_open(now);
+            let can_change = |now: &PaymentFacts| pending || now.state != PaymentState::Paid;
+            let same = |now: &PaymentFacts| now.is_of_trade(queried) && now.prepay == queried.prepay && can_change(now);
             same_deadline && order.payments.iter().any(same)
         };
         matches!(self.verdict, Verdict::Paid(_)) || order.is_none_or(applies)
@@ -103,14 +103,14 @@ impl TradeAnswer {
         GatewayReport { payment: &self.query.payment, verdict: &self.verdict }
     }
 
-    /// Returns the note to record if the deadline of the order was moved during the query. The trade is closed, or
-    /// exists, whatever the deadline is, unless the shop has begun the payment anew.
+    /// Returns the note to record if the deadline of the order was moved during the query. A new deadline does not
+    /// change whether the trade is closed or exists, so that is recorded, unless the shop has begun the payment anew.
     pub(crate) fn note_after_extension(&self, order: &OrderFacts) -> Option<TradeNote> {
         let queried = &self.query.payment;
         let is_same = |now: &PaymentFacts| now.is_of_trade(queried) && now.created_at == queried.created_at;
         let finding = match self.verdict {
             Verdict::Unpaid => TradeFinding::Gone,
-            // The sweep repeats such a query by itself.
+            // The query only checked a trade that is on record as existing, and the sweep repeats it by itself.
             _ if !self.query.closes && self.query.is_seen => return None,
             _ if self.exists => TradeFinding::Exists,
             _ => return None,

@@ -1,5 +1,8 @@
 //! `overdue gateway default` and `overdue gateway forget`, which change the gateways that are registered in the
 //! database. A trade that a customer can still pay must go on being queried at the merchant account where it began.
+//!
+//! A replaced account keeps its trades under the name `gateway@account`. Each account records the database that
+//! registered it. If that is another one, this database is a copy, and must not use the account.
 
 use clap::ValueEnum;
 use database::Client;
@@ -38,7 +41,7 @@ pub(super) async fn set_default(client: &Client, name: GatewayName, keeps_trades
     let previous = registered.iter().find(|gateway| gateway.is_default && gateway.name != name);
     if let Some(previous) = previous {
         if let Some(owner) = previous.foreign_owner(&store::table_places(client).await?) {
-            return Err(of_a_copy(&previous.name, &owner));
+            return Err(copied_database_error(&previous.name, &owner));
         }
         // No trade depends on Overdue if it has only watched so far.
         if !store::watch_period(client).await?.is_some_and(|period| period.is_first && period.mode() == Mode::Watching)
@@ -97,19 +100,23 @@ pub(super) async fn forget(client: &Client, name: &str, Trades { gone, copy }: T
             ));
             return Ok(());
         }
-        (Some(owner), false) => return Err(of_a_copy(name, &owner)),
+        (Some(owner), false) => return Err(copied_database_error(name, &owner)),
         (None, false) => {}
     }
     if gone {
-        let apart = store::give_up_gateway(client, name).await?;
+        let account_name = store::give_up_gateway(client, name).await?;
         print(format_args!(
-            "an operator decides about the payments at {apart}: pending orders are parked at their deadline, and \
+            "an operator decides about the payments at {account_name}: pending orders are parked at their deadline, and \
              `overdue refunds list` shows the refunds"
         ));
         return Ok(());
     }
     if !store::forget_gateway(client, name).await? {
-        return Err(keep(client, gateway, &store::open_trades(client, name).await?).await?);
+        let trades = store::open_trades(client, name).await?;
+        if gateway.replaced_at.is_none() {
+            store::allow_other_account(client, name).await?;
+        }
+        return Err(open_trades_error(gateway, &trades));
     }
     print(match gateway.replaced_at {
         Some(_) => format!("the account {name} was deleted"),
@@ -122,7 +129,7 @@ pub(super) async fn forget(client: &Client, name: &str, Trades { gone, copy }: T
 }
 
 /// Returns the refusal to change a gateway whose account another database has registered.
-fn of_a_copy(name: &str, owner: &str) -> Failure {
+fn copied_database_error(name: &str, owner: &str) -> Failure {
     Failure::negative(format!(
         "this database is a copy of {owner}, which has registered the account of {name}. If it is a copy for tests, \
          first run `overdue gateway forget {name} --copy`. If it has replaced the other one, run `overdue topology \
@@ -130,9 +137,8 @@ fn of_a_copy(name: &str, owner: &str) -> Failure {
     ))
 }
 
-/// Returns the refusal to delete an account with open trades. Also permits another account to replace it; the trades
-/// then stay with this one.
-async fn keep(client: &Client, gateway: &RegisteredGateway, trades: &OpenTrades) -> Result<Failure, Failure> {
+/// Returns the refusal to delete an account with open trades.
+fn open_trades_error(gateway: &RegisteredGateway, trades: &OpenTrades) -> Failure {
     let name = &gateway.name;
     let settings = match store::gateway_of(name) {
         "http" => format!("{PREVIOUS_PREFIX}HTTP_GATEWAY_…"),
@@ -141,12 +147,11 @@ async fn keep(client: &Client, gateway: &RegisteredGateway, trades: &OpenTrades)
     let account = gateway.account.as_deref().unwrap_or(name);
     let mut refusal = format!("customers can still pay these orders at {account}, so the account is kept: {trades}. ");
     if gateway.replaced_at.is_none() {
-        store::allow_other_account(client, name).await?;
         refusal += &format!("A process with another account of {name} may start within 24 hours. ");
     }
     refusal += &format!(
         "Only {account} is queried about these payments, so add its settings to the processes, as {settings}. If it \
          cannot be queried, `overdue gateway forget '{name}' --gone` leaves the orders to an operator"
     );
-    Ok(Failure::negative(refusal))
+    Failure::negative(refusal)
 }

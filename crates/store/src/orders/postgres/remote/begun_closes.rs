@@ -1,6 +1,10 @@
 //! Closes of remote orders that are under way (`shop_closes`). The shop's change and Overdue's record of it are
 //! separate transactions, so the crate `remote` notes each attempt first. After a crash, that shows whether Overdue may
 //! have closed an order.
+//!
+//! `begin` inserts a row before the shop is called, and `abandon` deletes it if the order stays open. Once the close is
+//! in Overdue's `orders`, `forget` deletes the row. If the shop can begin payments late, `finish` keeps it instead:
+//! `due_for_recheck` returns the order a minute later for one more load, and then `forget` deletes the row.
 
 use std::collections::HashMap;
 
@@ -60,7 +64,7 @@ impl BegunCloses {
         self.change("delete from shop_closes where order_id = any($1) and attempt::text = $2", ids, &[&attempt.0]).await
     }
 
-    /// Notes that the closes of these orders are recorded. [`BegunCloses::recorded`] returns them later.
+    /// Notes that the closes of these orders are recorded. [`BegunCloses::due_for_recheck`] returns them later.
     pub async fn finish(&self, ids: &[&OrderId]) -> Result<(), StoreError> {
         let finish = "update shop_closes set recorded_at = clock_timestamp() where order_id = any($1)";
         self.change(finish, ids, &[]).await
@@ -68,7 +72,7 @@ impl BegunCloses {
 
     /// Returns orders whose close was recorded a minute ago or earlier. The caller loads them again, to find payments
     /// that began during the close.
-    pub async fn recorded(&self, orders_max: usize) -> Result<Vec<OrderId>, StoreError> {
+    pub async fn due_for_recheck(&self, orders_max: usize) -> Result<Vec<OrderId>, StoreError> {
         let find = "select distinct order_id from shop_closes
                     where recorded_at < clock_timestamp() - interval '1 minute' limit $1";
         let rows = self.client.query(find, &[&bigint(orders_max)]).await?;

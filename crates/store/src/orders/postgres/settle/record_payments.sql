@@ -162,7 +162,8 @@ recorded as (
     select key, id, 'paid', now from settled
     on conflict (key) do nothing
 ),
--- A transaction of an order has one refund number, so it is refunded once.
+-- A transaction of an order has one refund number, so it is refunded once. money/claim_refunds.sql recognises a late payment by the text
+-- of its reason.
 late as (
     insert into refunds (refund_no, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason)
     select refund_no, id, gateway, trade_no, transaction_id, amount_minor, currency,
