@@ -1,13 +1,13 @@
 -- Accounts at payment gateways, and the trades that belong to them.
 --
 -- An account that was replaced keeps its open trades as a gateway named `gateway@account`. In all functions, `named` is a gateway's name.
--- While the setting `overdue.keeps_attempt` is on, triggers store rows of `payments` as they are, without checking or adding any. Functions
--- restore its value from `kept`.
+-- While the setting `overdue.keeps_attempt` is on, triggers store rows of `payments` as they are, without checking or adding any. A
+-- function that turns the setting on saves the previous value in `kept`, and restores it afterwards.
 
--- Registers the account of a gateway, unless another one is registered that must stay. A process may replace the registered account if it
--- has the settings of that one, too.
--- `accounts` has the account and its other names, `previous` the accounts that may be replaced, and `owned_by` the identity of this
--- database. `numbers` and `words` are the format of trade numbers, as a pattern and as a text. `accepted` is a pattern of currencies.
+-- Registers the account of a gateway. If another account is registered, it is replaced only if it is among `previous`, whose settings the
+-- calling process also has, or if `gateways.may_change_until` has not passed. Otherwise nothing changes. `accounts` has the account and its
+-- other names, `previous` the accounts that may be replaced, and `owned_by` the identity of this database. `numbers` and `words` are the
+-- format of trade numbers, as a pattern and as a text. `accepted` is a pattern of currencies.
 create or replace function overdue_register_account(
     named text, accounts text[], previous text[], owned_by text, numbers text, words text, accepted text)
 returns void language plpgsql security definer as $$
@@ -27,7 +27,7 @@ begin
     where coalesce(g.account, excluded.account) = any(accounts)
       and (g.account is null or (g.owner, g.trade_nos, g.rule, g.currencies)
           is distinct from (coalesce(excluded.owner, g.owner), excluded.trade_nos, excluded.rule, excluded.currencies));
-    -- An account that was replaced may come back.
+    -- If a replaced account is the gateway's account again, its trades return to the gateway's plain name.
     for back in select r.name from gateways r join gateways g on g.name = named and g.account = any(accounts)
                 where starts_with(r.name, named || '@') and r.account = any(accounts) and r.owner is not distinct from g.owner
     loop
@@ -37,9 +37,9 @@ begin
 end
 $$;
 
--- Makes the account of a gateway a gateway of its own, which keeps its open trades. Returns its name. The shop may begin to use its new
--- account a little earlier or later than Overdue. Trades that are younger than an hour, or not on record, may therefore be at either
--- account.
+-- Moves the account of a gateway, with its open trades, to a new row of `gateways` named `gateway@account`, and returns that name. The shop
+-- may begin to use its new account a little earlier or later than Overdue. Trades that are younger than an hour, or not begun yet, may
+-- therefore be at either account, and get a row of `payments` for each.
 create or replace function overdue_replace_account(named text) returns text language plpgsql security definer as $$
 declare
     kept constant text := coalesce(current_setting('overdue.keeps_attempt', true), '');
@@ -68,7 +68,8 @@ begin
            p.created_at, p.payable_until, p.ask_at
     from unnest(young, trades) as y (order_id, trade_no)
     join payments p on p.order_id = y.order_id and p.gateway = apart and p.trade_no = y.trade_no;
-    -- An account that was not called has no trade. An account that may lack the trade is not expected to have it.
+    -- A pending order whose trade has not begun (`none`) has no trade at the old account, so that row is deleted. Other young trades go
+    -- back from `created` to `attempted`, so that no operator is needed if the old account does not find them.
     delete from payments p using unnest(young, trades) as y (order_id, trade_no) join orders o on o.id = y.order_id
     where p.order_id = y.order_id and p.gateway = apart and p.trade_no = y.trade_no and p.prepay = 'none' and o.status = 'pending';
     update payments p set prepay = 'attempted' from unnest(young, trades) as y (order_id, trade_no)
@@ -79,8 +80,8 @@ begin
 end
 $$;
 
--- Gives the open trades and refunds of a gateway another name. Payments that have ended keep the name under which they were made, until
--- their account takes its old place again.
+-- Moves the open trades and refunds of the gateway `named` to the gateway `renamed`. Those that have ended move too only if `named` is a
+-- replaced account (it contains `@`), which returns to its plain name.
 create or replace function overdue_move_trades(named text, renamed text) returns void language plpgsql security definer as $$
 declare
     kept constant text := coalesce(current_setting('overdue.keeps_attempt', true), '');
@@ -114,8 +115,8 @@ returns table (order_id text, trade_no text) language sql stable security define
     select id, id from overdue_unrecorded_trades() where exists (select from gateways where name = named and is_default)
 $$;
 
--- Returns the pending orders that are paid at the default gateway without a row in `payments`. IDs are texts without a collation, because
--- `orders` may be a view.
+-- Returns the pending orders that are paid at the default gateway without a row in `payments`. The IDs are cast to text, because `orders`
+-- may be a view with another type. Times are limited to the years 2000 to 9000.
 create or replace function overdue_unrecorded_trades()
 returns table (id text, begun_at timestamptz, due_at timestamptz) language sql stable security definer as $$
     select o.id::text, greatest(least(o.created_at, '9000-01-01Z'), '2000-01-01Z'),
@@ -126,7 +127,7 @@ returns table (id text, begun_at timestamptz, due_at timestamptz) language sql s
 $$;
 
 -- Gives pending orders that are paid at the default gateway a row in `payments` for each of these gateways. It runs before another gateway
--- or account becomes the default: customers may have begun to pay at the first, and may begin at the second.
+-- or account becomes the default: customers may have begun to pay at the old default, and may yet begin at the new one.
 create or replace function overdue_record_trades(names text[]) returns bigint language plpgsql security definer as $$
 declare
     kept constant text := coalesce(current_setting('overdue.keeps_attempt', true), '');
@@ -144,7 +145,8 @@ begin
 end
 $$;
 
--- Gives the orders of an account that nobody can query to an operator. Returns the name of the account as a gateway.
+-- Marks an account as gone, because it cannot be queried. Workers then park its orders, and its open refunds need an operator. Returns the
+-- name of the account as a gateway.
 create or replace function overdue_give_up_account(named text) returns text language plpgsql security definer as $$
 declare
     apart constant text := case when strpos(named, '@') > 0 then named else overdue_replace_account(named) end;
@@ -156,7 +158,8 @@ begin
 end
 $$;
 
--- Deletes the account of a gateway if none of its trades is open. Returns true if it did.
+-- Deletes the account of a gateway if none of its trades is open. Returns true if it did. Open trades do not count during a first watch,
+-- before which Overdue has closed and refunded nothing.
 create or replace function overdue_forget_account(named text) returns boolean language plpgsql security definer as $$
 begin
     if not exists (select from watch_mode where ended_at is null and is_first) and exists (select from overdue_open_trades(named)) then

@@ -1,6 +1,7 @@
 -- Reserved stock of orders and items that the shop's own SQL has deleted. Triggers note it in `freed_stock`, and the sweep returns it.
 
--- Notes the items of pending orders that are deleted. Some programs delete the items before their order.
+-- Notes the items of pending orders that are deleted. Some programs delete the items before their order. `gone` is the trigger's table of
+-- the deleted rows of `order_items`.
 create or replace function overdue_items_deleted() returns trigger language plpgsql security definer as $$
 begin
     insert into freed_stock (order_id, sku_id, quantity)
@@ -12,9 +13,10 @@ begin
 end
 $$;
 
--- Notes reserved stock that the current transaction makes available again. A transaction that returns more than a thousand SKUs corrects
--- the whole stock. The rest is not noted, because each note costs more than the one before.
--- The notes are a JSON object of quantities by SKU in the setting `overdue.returned_stock`. Its 20000 bytes stand for that limit.
+-- Trigger on `inventory`: notes reserved stock that the shop's transaction makes available again, so that `overdue_stock_freed` does not
+-- return it a second time. The notes are a JSON object of quantities by SKU in the setting `overdue.returned_stock`. They stop at 20000
+-- bytes, about a thousand SKUs, because each note costs more than the one before. Beyond that, the transaction is assumed to correct the
+-- whole stock itself.
 create or replace function overdue_stock_moved() returns trigger language plpgsql as $$
 declare
     returned constant numeric := least(old.reserved - new.reserved, new.available - old.available);

@@ -1,8 +1,8 @@
 -- Data of events.
 
--- Returns the items of an order as JSON for its events: null if the shop has them, or if they exceed 32 KiB. PostgreSQL inlines this
--- function only if it has no settings, so it finds its tables by the caller's search path. The text is put together by hand, because the
--- functions for JSON objects take four times as long.
+-- Returns the items of an order as JSON for its events: null for remote orders, whose items only the shop has, or if they exceed 32 KiB.
+-- PostgreSQL inlines this function only if it has no settings, so it finds its tables by the caller's search path. The text is put together
+-- by hand, because the functions for JSON objects take four times as long.
 create or replace function overdue_items(id text) returns table (items text) language sql stable as $$
     select case when octet_length(list) <= 32768
       and (select is_elsewhere from order_book where is_only) is not true then list else 'null' end

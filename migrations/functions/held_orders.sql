@@ -2,8 +2,9 @@
 -- They stay pending until an operator runs `overdue order close-old`. `order_book.held_before` is the time before which they were due.
 
 -- Returns the value for `held_before`: the current time if Overdue has closed nothing here and finds overdue orders that were not created
--- for it, and otherwise null. Orders with a row in the outbox or in the log were created for Overdue. Reserved stock belongs to these
--- first, and then to the latest of the others. Orders for which none is left are added to `unreserved_orders`.
+-- for it, and otherwise null. Orders with a row in the outbox or in the log were created for Overdue. The reserved stock of each SKU is
+-- assigned to those orders first, and then to the other pending orders, newest first. Orders for which no reserved stock is left are added
+-- to `unreserved_orders`, so that their close returns none.
 create or replace function overdue_first_start() returns timestamptz language plpgsql security definer
 -- Sessions that settle orders plan for few rows, and this function adds up many.
 set enable_hashjoin = on as $$
@@ -42,7 +43,7 @@ begin
 end
 $$;
 
--- Lets the sweep close the held orders. Returns their number.
+-- Lets the sweep close the held orders. `with_stock` is true if their close is to return their stock. Returns their number.
 create or replace function overdue_close_held(with_stock boolean) returns bigint language plpgsql security definer as $$
 declare
     held text[];

@@ -1,8 +1,9 @@
 -- Late payments that revive their orders.
 
--- Returns those of these orders that a payment at this time may revive if their timeout has closed them. An order counts as closed by its
--- timeout if the last row of its log is that close. The shop's own SQL leaves no such row, or a later time in closed_at. An operator's
--- request to close it leaves a row of its own, even if a worker then makes the close.
+-- Returns the orders among `ids` that accept a late payment made at their time in `paid_at`. A closed order qualifies only if its timeout
+-- closed it, at most `late_payments_within` before the payment. An order counts as closed by its timeout if the last row of its log is that
+-- close. A close by the shop's own SQL does not count: it leaves no such row, or sets `closed_at` two seconds or more after that row.
+-- Neither does a close that an operator requested, which leaves the row 'to be closed at once' even if a worker then makes the close.
 create or replace function overdue_accepts_late(ids text[], paid_at timestamptz[]) returns text[] language sql stable security definer as $$
     select array(
         select w.id
@@ -28,9 +29,9 @@ create or replace function overdue_accepts_late(ids text[], paid_at timestamptz[
         order by w.place)
 $$;
 
--- Returns the late orders that their payments revive, in turn as long as the stock suffices, and locks that stock. The caller has locked
--- the orders, and moves the stock. It also sells the stock of the other orders of its batch, so that is locked here as well: all
--- transactions lock stock at once, by ascending SKU.
+-- Returns the orders among `late` that their payments revive, and locks their stock. The orders are taken one by one, and each is revived
+-- if enough stock is left for it. The caller, record_payments.sql, has locked the orders and moves the stock. It also sells the stock of
+-- the other orders in `batch`, so that is locked here as well: all transactions lock stock at once, by ascending SKU.
 create or replace function overdue_lock_revivals(batch text[], late text[], paid_at timestamptz[])
 returns text[] language plpgsql security definer as $$
 #variable_conflict use_variable
@@ -38,7 +39,7 @@ declare
     accepted constant text[] := array(
         select a.id from unnest(overdue_accepts_late(late, paid_at)) with ordinality as a (id, place)
         where (select is_elsewhere from order_book where is_only) is not true
-          -- The stock of such an order is not known to have come back.
+          -- An order in `unreserved_orders` is not revived, because its close may not have returned any stock.
           and not exists (select from unreserved_orders u where u.order_id = a.id offset 0)
         order by a.place);
     revived text[] := '{}';

@@ -2,10 +2,12 @@
 -- (docs/own-tables.md).
 --
 -- A session sets `overdue.writes_log` if it logs and arms orders itself. Other changes count as made by hand. While the setting
--- `overdue.keeps_attempt` is on, triggers store rows of `payments` as they are, without checking or adding any.
+-- `overdue.keeps_attempt` is on, triggers store rows of `payments` as they are, without checking or adding any. The table
+-- `unreserved_orders` lists orders for which no stock is reserved; reopened_stock.sql explains it. `greatest(least(…))` limits the shop's
+-- times to the years 2000 to 9000.
 
 -- Refuses an order whose ID the default gateway does not accept as a trade number. It runs at the commit, because the row in `payments` may
--- come after the order. Its tables are found beside `orders`.
+-- come after the order. `gateways` and `payments` are read from the schema of the table that fired the trigger.
 create or replace function overdue_order_created() returns trigger language plpgsql security definer as $$
 declare
     g record;
@@ -28,7 +30,8 @@ end
 $$;
 
 -- Logs a change by hand of an order's deadline or status, and arms the order again. An ended order that is pending again without a later
--- deadline was saved from an old copy of its row. It gets the idempotency key of its close, so that the next close publishes no event.
+-- deadline was saved from an old copy of its row. The function then inserts the idempotency key that a close at this deadline would use, so
+-- that the next close publishes no event.
 create or replace function overdue_order_moved() returns trigger language plpgsql security definer as $$
 declare
     -- A variable has no collation of its own, so the index of a shop's own table is used.
@@ -90,8 +93,8 @@ end
 $$;
 
 -- Arms an order that was paid or cancelled, so that its open trades are closed at once. An order with the amount 0 may have a trade from
--- before a discount. Most were free from the start, so their trades are queried only for an hour. An order that is paid without a
--- reservation takes its stock.
+-- before a discount. Most such orders were free from the start, so their trades are queried only for an hour. If no stock is reserved for
+-- the order, its row in `unreserved_orders` becomes due, so that the sweep corrects the stock.
 create or replace function overdue_order_ended() returns trigger language plpgsql security definer as $$
 declare
     kept constant text := coalesce(current_setting('overdue.keeps_attempt', true), '');
@@ -106,6 +109,7 @@ begin
     insert into outbox (order_id, due_at)
     select new.id, clock_timestamp()
     where exists (select from payments p where p.order_id = new.id and p.state = 'open' and p.gateway <> 'none');
+    -- Money that waited for an operator is resolved if the shop marks the order as paid with that transaction.
     update refunds set state = 'succeeded', succeeded_at = clock_timestamp(), updated_at = clock_timestamp(),
                        problem = concat_ws('; ', problem, 'resolved: the order was marked as paid with it')
     where order_id = id_of_order and new.status::text = 'paid' and transaction_id = new.transaction_id and state = 'needs_person'
@@ -145,7 +149,7 @@ end
 $$;
 
 -- Arms a pending order that is deleted, so that its open trades are closed. An order without a row in `payments` may have a trade at the
--- default gateway, and nothing else would lead to it.
+-- default gateway, so it gets a row here: without the order, nothing else would cause that trade to be queried.
 create or replace function overdue_order_deleted() returns trigger language plpgsql security definer as $$
 declare
     kept constant text := coalesce(current_setting('overdue.keeps_attempt', true), '');
@@ -169,14 +173,14 @@ begin
 end
 $$;
 
--- Returns true if Overdue has run in this database, or if the order was created for it. Other changes only correct an import, and are not
--- followed.
+-- Returns true if Overdue has run in this database, or if the order was created for it. Otherwise the triggers ignore changes of the order,
+-- because the shop is still importing or correcting its data.
 create or replace function overdue_knows(id text) returns boolean language sql stable security definer as $$
     select exists (select from order_book) or exists (select from order_log l where l.order_id = $1)
         or exists (select from outbox o where o.order_id = $1 and o.event is null)
 $$;
 
--- Has the reminders of an order planned again.
+-- Trigger on `order_options`: when `remind_before` changes, makes the workers plan the order's reminders again.
 create or replace function overdue_options_changed() returns trigger language plpgsql as $$
 begin
     new.next_look_at := clock_timestamp();

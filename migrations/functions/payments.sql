@@ -5,8 +5,8 @@
 -- `payments` as they are, without checking or adding any.
 
 -- Begins an attempt to pay an order at a gateway, or refuses with OV001: then the gateway must not be called. The shop calls it in its own
--- transaction, and calls the gateway after the commit. It holds the order's lock while it checks. The trade number is the ID as it was
--- given, even if `orders` spells it differently.
+-- transaction, and calls the gateway after the commit. It holds the order's lock while it checks. The default trade number is the ID as it
+-- was given, even if `orders` spells it differently.
 create or replace function overdue_begin_payment(id text, gateway text, trade_no text default null) returns void language plpgsql as $$
 #variable_conflict use_variable
 declare
@@ -28,6 +28,8 @@ begin
     end if;
     insert into payments as p (order_id, gateway, trade_no, prepay)
     values (kept_as, gateway, coalesce(trade_no, id), 'attempted')
+    -- A repeated attempt opens the row again. If the gateway has never reported the trade and the row is older than an hour, its times
+    -- start anew.
     on conflict on constraint payments_pkey do update
     set prepay = case when p.prepay = 'none' then 'attempted' else p.prepay end,
         state = case when p.state = 'closed' then 'open' else p.state end,
@@ -39,8 +41,8 @@ begin
 end
 $$;
 
--- Completes a row of payments, and refuses one that would let a customer pay for an order that has ended. A payment begins when its row has
--- `attempted` for the first time.
+-- Completes a row of payments, and refuses one that would let a customer pay for an order that has ended. It is a trigger before each
+-- insert and update. A payment begins (`begins`) when its row gets `attempted` for the first time, or when a closed row is opened again.
 create or replace function overdue_payment_written() returns trigger language plpgsql security definer as $$
 declare
     -- A variable has no collation of its own, so the index of a shop's own table is used.
@@ -93,7 +95,7 @@ begin
     if new.state = 'open' and (is_new or begins) then
         select status::text as status, payment_deadline, amount_minor, currency::text as currency into o from orders where id = id_of_order;
         new.ask_at := greatest(least(coalesce(o.payment_deadline, clock_timestamp()), '9000-01-01Z'), '2000-01-01Z');
-        -- Reports of a gateway are stored unchecked.
+        -- A row with a gateway's answer (not found, or created) is stored unchecked, because the gateway was already called.
         if new.not_found_at is not null or new.prepay = 'created' then
             return new;
         end if;

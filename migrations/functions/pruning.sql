@@ -1,8 +1,9 @@
 -- Deletion of orders that were settled long ago.
 
--- Reads the next page of a table or partition, and deletes the records of its orders that ended before this time. `deleted` has a JSON
--- object with numbers of rows by table, or several whose numbers add up. A dry run counts only rows of the table that it reads, so that
--- none counts twice. `refused` is the number of orders that a foreign key or trigger of the shop keeps, and `refusal` one of their errors.
+-- Reads the next page of the table or partition `part`: up to `rows_max` rows whose key follows `after`. Deletes the records of the orders
+-- on that page that ended before `before`. `last` is the page's last key, which the next call passes as `after`. `deleted` is a JSON array
+-- of objects with numbers of rows by table, which the caller adds up. A dry run counts only rows of the table that it reads, so that none
+-- counts twice. `refused` is the number of orders that a foreign key or trigger of the shop keeps, and `refusal` one of their errors.
 create or replace function overdue_prune(part regclass, after text, before timestamptz, is_dry_run boolean, rows_max integer,
     out last text, out deleted jsonb, out refused bigint, out refusal text)
 language plpgsql security definer
@@ -48,7 +49,8 @@ begin
         execute format('select count(*) from %s where %I = any($1)', part, t.order_id) into count using ids;
         deleted := jsonb_build_array(jsonb_build_object(t.name, count));
     else
-        -- Orders that others hold are left for the next run. The second check sees what was committed before the lock.
+        -- Orders that other transactions have locked are left for the next run. `overdue_prunable` runs again, because an order may have
+        -- changed before it was locked here.
         ids := array(select o.id::text from orders o where o.id = any(ids) for no key update skip locked)
             || array(select w.id from unnest(ids) as w (id) where not exists (select from orders o where o.id = w.id offset 0));
         ids := overdue_prunable(ids, before);
@@ -115,11 +117,12 @@ declare
 begin
     deleted := '{}';
     foreach name in array '{order_options, order_items, orders, order_log, payments, refunds}'::text[] loop
-        -- Views show tables of the shop, and items stay as long as their orders.
+        -- Nothing is deleted from a view, because it shows a table of the shop. If `orders` is a view, the items stay, too.
         continue when exists (
             select from pg_class where oid in (name::regclass, case name when 'order_items' then 'orders'::regclass end)
               and relkind not in ('r', 'p'));
-        -- Money may have been recorded since the check, because that locks no order.
+        -- Open payments and unfinished refunds stay. They may have been recorded since `overdue_prunable` ran, because recording them does
+        -- not lock the order.
         execute format('delete from %I where %s', name, case name
             when 'orders' then 'id = any($1)'
             when 'payments' then $c$order_id = any($1) and (state = 'open' and gateway <> 'none') is not true$c$

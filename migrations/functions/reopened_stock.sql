@@ -1,5 +1,6 @@
--- Stock of orders that had ended, and that the shop's own SQL has set to pending or paid. Triggers note them in
--- `unreserved_orders`, and the sweep reserves or sells their stock.
+-- Stock of orders that had ended, and that the shop's own SQL has set to pending or paid. Triggers note them in `unreserved_orders`, and
+-- the sweep reserves or sells their stock. In that table, `is_due` means that the sweep has yet to do so, and `was_sold` that the order was
+-- paid before and its items have not come back. `missing_stock` lists items of paid orders that were out of stock.
 
 -- Removes a paid order from `unreserved_orders` if the shop has moved its stock in the same transaction. An order that is pending again
 -- needs no such check, because the reserved stock shows later whether the shop has reserved it.
@@ -23,7 +24,8 @@ begin
     if (select relkind from pg_class where oid = 'inventory'::regclass) not in ('r', 'p') then
         return false;
     end if;
-    -- Subtransactions have IDs of their own, and are in progress, too. `behind` allows for the wraparound of the 32 bits of `xmin`.
+    -- This transaction has written a row if the row's `xmin` is still in progress, which includes subtransactions. `behind` is `xmin` minus
+    -- this transaction's ID, corrected for the wraparound of the 32 bits of `xmin`.
     return coalesce((
         select bool_and(case when abs(behind) < least(this - 3, 1000000)
                             then pg_xact_status((this + behind)::text::xid8) = 'in progress' else false end)
@@ -35,8 +37,8 @@ end
 $$;
 
 -- Reserves or sells the stock of orders that had ended and are pending or paid again. Returns their number. It locks orders first and then
--- stock, each in ascending order, as all transactions do. Reserved stock that no other pending order needs belongs to these orders: the
--- shop has reserved it itself.
+-- stock, each in ascending order, as all transactions do. If there is reserved stock that no other pending order needs, the shop is assumed
+-- to have reserved it for these orders.
 create or replace function overdue_settle_revived(orders_max int) returns bigint language plpgsql security definer as $$
 declare
     locked constant text[] := array(
@@ -71,6 +73,9 @@ begin
         select u.order_id as id, u.was_sold, orders.status::text as status from unreserved_orders u join orders on orders.id = u.order_id
         where u.order_id = any(locked) order by u.order_id
     loop
+        -- The first loop takes back items that were sold before, and finds out whether spare reservations (`is_reserved`) or available
+        -- stock (`is_there`) cover the whole order. The second loop moves the stock; `taken` is the quantity that leaves the available
+        -- stock.
         is_reserved := true;
         is_there := true;
         for line in
@@ -114,6 +119,7 @@ begin
                 to_available[line.sku] := to_available[line.sku] - taken;
             end if;
         end loop;
+        -- A pending order without enough stock stays listed, so that its close returns no stock.
         if o.status = 'pending' and not is_reserved and not is_there then
             update unreserved_orders set is_due = false, was_sold = false where order_id = o.id;
         else

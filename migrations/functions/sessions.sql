@@ -1,4 +1,4 @@
--- Functions about sessions and the schema, which the others use.
+-- Helper functions about sessions, IDs and the schema, which the other files of this folder use.
 
 -- Sets the search path of the functions to the current one, so that they find their tables for any caller. Returns how many have changed.
 -- Run it again after the schema was renamed. The functions that it leaves out name no table, or must stay inlinable.
@@ -78,8 +78,9 @@ begin
 end
 $$;
 
--- Numbers the parked messages of a schema in the order of their commits. An operator who handles a group up to a number then handles no
--- message that came later. The schema `public` shares its lock with programs that have one lock for all schemas.
+-- Makes inserts into `parked` take turns, so that messages are numbered in the order of their commits. An operator who handles a group up
+-- to a number then handles no message that came later. The lock is per schema. `public` uses the seed 0, so that it shares its lock with
+-- older programs, which use that seed for every schema.
 create or replace function overdue_parked_in_turn() returns trigger language plpgsql as $$
 begin
     perform pg_advisory_xact_lock(hashtextextended('overdue.parked',

@@ -89,7 +89,7 @@ end
 $$;
 
 -- Writes a timeout for a timer that was armed or moved to an earlier time. A timer that is moved to a later time needs none: its message
--- arrives early, and waits on. A restored timer needs none either, because the dump has its row of the
+-- arrives at the old time, and the worker sends it to a lane again. A restored timer needs none either, because the dump has its row of the
 -- outbox.
 create or replace function overdue_timer_armed() returns trigger language plpgsql security definer as $$
 begin

@@ -1,6 +1,8 @@
 -- The watch: the switch between watching and closing, and the guard that refuses changes meanwhile.
 
--- Begins or ends the watch. Returns false if processes run in the other mode, and null if it has to be called again.
+-- Begins the watch if `watches` is true, and otherwise ends it. Returns true if the database is then in that mode, and false if a process
+-- of the other mode was seen within `silent_after`. Returns null after adding one trigger of the guard: the caller then calls again, so
+-- that each transaction locks only one of the guarded tables.
 create or replace function overdue_switch_mode(watches boolean, silent_after interval)
 returns boolean language plpgsql security definer as $$
 begin
@@ -21,7 +23,8 @@ begin
 end
 $$;
 
--- Begins the watch. Programs from before migration 29 know no watch, so `oldest_program` of that migration refuses them while it lasts.
+-- Begins the watch. Programs from before migration 29 do not support the watch and would close orders. The function therefore raises
+-- `oldest_program` of that migration to 29, which keeps them from starting.
 create or replace function overdue_begin_watch() returns void language plpgsql as $$
 begin
     while overdue_add_guard() loop
@@ -62,11 +65,13 @@ begin
 end
 $$;
 
--- Adds one missing trigger of the guard of the watch. Returns false if none is missing. Views cannot have such triggers, but every change
--- of an order also writes its log or a key. Before a remote order is closed, its row in `orders` is written. Refunds that have begun may go
--- on. Each call locks one table, for a short time: a transaction that locked several could deadlock with a checkout.
+-- Adds one missing trigger of the guard of the watch. Returns false if none is missing. Views cannot have such triggers, but their orders
+-- are guarded too, because every change of an order also writes `order_log` or `idempotency_keys`. Remote orders are guarded because their
+-- row in `orders` is written before the shop is called. Updates of refunds that have begun are allowed. Each call locks one table, for a
+-- short time: a transaction that locked several could deadlock with a checkout.
 create or replace function overdue_add_guard() returns boolean language plpgsql set lock_timeout = '500ms' as $$
 declare
+    -- Older programs do not set `overdue.is_program`. Their sessions that settle orders turn `enable_material` off.
     is_ours constant text := $w$(current_setting('overdue.is_program', true) = 'on' or current_setting('enable_material') = 'off')$w$;
     guard record;
 begin
@@ -89,8 +94,8 @@ begin
 end
 $$;
 
--- Refuses changes by Overdue while the deployment watches. Sessions of Overdue set `overdue.is_program`. Programs before this migration do
--- not, and are recognised by the settings of the sessions in which they settle orders. The shop's own sessions pass.
+-- Refuses changes by Overdue while the deployment watches. Sessions of Overdue set `overdue.is_program`. Programs from before migration 29
+-- do not, and are recognised by the settings of the sessions in which they settle orders. The shop's own sessions pass.
 create or replace function overdue_watch_guard() returns trigger language plpgsql security definer as $$
 begin
     if current_setting('overdue.is_program', true) = 'on'

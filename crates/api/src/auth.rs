@@ -13,11 +13,11 @@ use http::header::AUTHORIZATION;
 use crate::service::OrderService;
 use crate::{Problem, ProblemKind};
 
-/// Delay of the response to a wrong token when wrong ones keep coming, so that nobody can guess quickly.
+/// Delay of the response to a wrong token while wrong tokens keep arriving, so that nobody can guess the token quickly.
 const WRONG_TOKEN_DELAY: Duration = Duration::from_secs(1);
 
-/// Admits requests with the right token. Without a configured token, only programs on this machine are admitted, and no
-/// web pages in a browser on it.
+/// Admits requests with the right token. Without a configured token, only programs on this machine are admitted, and
+/// requests that a browser sends for a web page of another site are rejected.
 pub(crate) async fn admit(State(service): State<Arc<OrderService>>, request: Request, next: Next) -> Response {
     let Some(token) = &service.token else {
         return match why_not_local(request.headers()) {
@@ -30,6 +30,8 @@ pub(crate) async fn admit(State(service): State<Arc<OrderService>>, request: Req
         return next.run(request).await;
     }
     if presented.is_some() {
+        // The first wrong token of an interval is logged and rejected at once. Further ones are delayed instead, and
+        // `more` is their number since the last warning.
         match service.warnings.lets_through("token") {
             Some(more) => tracing::warn!(more, "a request came with a wrong token"),
             None => tokio::time::sleep(WRONG_TOKEN_DELAY).await,
@@ -38,8 +40,9 @@ pub(crate) async fn admit(State(service): State<Arc<OrderService>>, request: Req
     Problem::new(ProblemKind::Unauthorized, "the request needs a valid bearer token").into_response()
 }
 
-/// Returns the reason why a request does not come from a program on this machine. A browser reveals itself by the
-/// headers that name the web page and the host of the URL.
+/// Returns the reason why a request does not come from a program on this machine. A browser on this machine can send
+/// requests for any web page. Such a request is recognised by its `Host`, which is not a local name, or by `Origin` and
+/// `Sec-Fetch-Site`, which show that the page belongs to another site.
 fn why_not_local(headers: &HeaderMap) -> Option<String> {
     let text = |name: &str| headers.get(name).map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned());
     let host = text("host").unwrap_or_default();
@@ -66,6 +69,7 @@ fn is_loopback(host: &str) -> bool {
     name.eq_ignore_ascii_case("localhost") || address.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
 }
 
+/// Returns the token in the value of an `Authorization` header, or `None` if its scheme is not `Bearer`.
 fn bearer(value: &[u8]) -> Option<&[u8]> {
     let (scheme, token) = value.split_at_checked(7)?;
     scheme.eq_ignore_ascii_case(b"bearer ").then(|| token.trim_ascii())

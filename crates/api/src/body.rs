@@ -50,7 +50,8 @@ pub(crate) enum RemindBefore {
     Several(Vec<u64>),
 }
 
-/// Reads a null as an empty list, so that it differs from a missing field.
+/// Reads a null as an empty list, which means no reminders. It must differ from a missing field, which means the
+/// default reminders.
 fn present<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<RemindBefore>, D::Error> {
     Ok(Some(Option::deserialize(deserializer)?.unwrap_or(RemindBefore::Several(Vec::new()))))
 }
@@ -175,7 +176,8 @@ pub struct TimerList {
 const PAYMENT_TIMEOUT: Duration = Duration::from_mins(30);
 
 impl CreateOrder {
-    /// Returns the order's own settings. The error describes an invalid one.
+    /// Returns the settings in which the request overrides the defaults: reminders and the treatment of late payments.
+    /// The error names the invalid value.
     pub(crate) fn options(&self) -> Result<shop::OrderOptions, String> {
         let times = self.remind_before_s.as_ref().map(|times| match times {
             RemindBefore::Once(seconds) => ReminderTimes::new([Duration::from_secs(*seconds)]),
@@ -188,7 +190,7 @@ impl CreateOrder {
         })
     }
 
-    /// Converts the request for the order service.
+    /// Converts the request into the new order that the crate `shop` stores. `id` is the validated form of `self.id`.
     pub(crate) fn into_new(self, id: OrderId) -> shop::NewOrder {
         shop::NewOrder {
             id,
@@ -207,18 +209,18 @@ impl From<outbox::Timer> for TimerView {
             kind: timer.id.kind().to_owned(),
             subject: timer.id.subject().to_owned(),
             state: timer.state.to_string(),
-            due_at: text(timer.due_at),
+            due_at: rfc3339(timer.due_at),
             revision: timer.revision,
             // The column has the type JSON, so the text is always valid.
             data: timer.data.and_then(|data| RawValue::from_string(data).ok()),
-            fired_at: timer.fired_at.map(text),
-            created_at: text(timer.created_at),
-            changed_at: text(timer.changed_at),
+            fired_at: timer.fired_at.map(rfc3339),
+            created_at: rfc3339(timer.created_at),
+            changed_at: rfc3339(timer.changed_at),
         }
     }
 }
 
 /// Formats a time as RFC 3339, in UTC.
-fn text(at: OffsetDateTime) -> String {
+fn rfc3339(at: OffsetDateTime) -> String {
     Deadline::at(at).to_string()
 }

@@ -99,13 +99,15 @@ pub(crate) async fn return_payment(request: ChangeRequest) -> Result<Response, P
         return Err(invalid("amount_minor is only for accept-payment: a payment is refunded as a whole"));
     };
     let id = &request.id;
-    // The order is loaded first, so that no payment is refunded for an order that cannot be returned to the client.
+    // The response contains the order. It is loaded once before the refund, so that an order that cannot be loaded
+    // fails the request before any money moves.
     load(&request.service, id).await?;
     let refund = async |connection: &mut PgConnection| Ok(shop::return_payment_in(connection, id, &decision).await?);
     request.apply("return-payment", refund).await
 }
 
-/// Returns the decision of a request, with the amount that is left of the payment if it is given.
+/// Parses the body of `accept-payment` or `return-payment`. Returns the operator's decision and `amount_minor`, which
+/// is the amount that is left of a payment after a partial refund at the gateway.
 fn decision(body: &[u8]) -> Result<(PaymentDecision, Option<i64>), Problem> {
     let DecidePayment { payment, amount_minor, reason, operator_type, operator: name } = parse(body)?;
     let operator = operator(Some(operator_type), Some(name))?;
@@ -143,6 +145,8 @@ pub(crate) async fn close(ChangeRequest { service, id, headers, body }: ChangeRe
     once(&service.pool, &headers, &format!("POST /orders/{id}/close"), &body, async |request| {
         let operator = operator(Some(close.operator_type), Some(close.operator))?;
         let reason = text("reason", close.reason)?;
+        // A close has two steps: a transaction makes the order due, and then the order is settled like any other that
+        // is past its deadline (`worker::PassiveClose`).
         let make_due = async |connection: &mut PgConnection| {
             Ok(shop::make_due_in(connection, &id, &reason, operator.as_ref()).await?)
         };
@@ -151,7 +155,7 @@ pub(crate) async fn close(ChangeRequest { service, id, headers, body }: ChangeRe
                 let by = Actor { name: "api".to_owned(), reason, operator };
                 service.passive.settle_if_due(&id, Some(by), SETTLE_WAIT).await;
             }
-            // An order that was closed already is a success for the client.
+            // The order's status decides below: `closed` is a success for the client, and any other is a conflict.
             Err(problem) if problem.kind == ProblemKind::OrderNotPending => {}
             Err(problem) => return Err(problem),
         }
@@ -165,7 +169,8 @@ pub(crate) async fn close(ChangeRequest { service, id, headers, body }: ChangeRe
     .await
 }
 
-/// Request to change the order that its path names. It is rejected if orders cannot be changed here.
+/// Request to change the order that its path names. It is rejected if the shop's own database or service has the
+/// orders, or if the deployment only watches.
 pub(crate) struct ChangeRequest {
     service: Arc<OrderService>,
     id: OrderId,
@@ -184,7 +189,8 @@ impl FromRequest<Arc<OrderService>> for ChangeRequest {
 }
 
 impl ChangeRequest {
-    /// Changes the order and returns its new state. `operation` is the last segment of the path.
+    /// Runs `change` in a transaction, once per idempotency key, and responds with the order's new state. `operation`
+    /// is the last segment of the path, such as `pay`.
     async fn apply(
         &self,
         operation: &str,
@@ -194,7 +200,8 @@ impl ChangeRequest {
         once(&service.pool, headers, &format!("POST /orders/{id}/{operation}"), body, async |request| {
             if let Err(problem) = in_transaction(&service.pool, request.as_ref(), change).await {
                 if problem.kind == ProblemKind::OrderOverdue {
-                    // The order is closed in the background, because the client does not need to wait for that.
+                    // The change was rejected because the order is past its deadline. The order is now closed in the
+                    // background, while the client receives the error at once.
                     service.passive.settle_if_due(id, None, Duration::ZERO).await;
                 }
                 return Err(problem);

@@ -1,5 +1,6 @@
-//! Limits for the time that a client may take between requests and for a request's head. The HTTP library has one limit
-//! for both, but load balancers keep idle connections for a minute, and a slow client must not hold one for so long.
+//! Limits for the time that a client may take between requests and for a request's head. hyper has one limit for both,
+//! but they must differ: load balancers keep idle connections for a minute, whereas a client that sends a head slowly
+//! must not occupy a connection for so long. `server.rs` wraps each connection in a `ClientTimeout`.
 
 use std::io;
 use std::pin::Pin;
@@ -11,7 +12,8 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, Sleep, sleep};
 
-/// Connection that fails to read if the client takes too long.
+/// Connection whose reads fail with `TimedOut` if the client takes too long. It waits for a head (`Wait::Head`), serves
+/// the request (`Wait::Nothing`), waits for the next request (`Wait::Request`), and then for that request's head.
 pub(crate) struct ClientTimeout<S, F> {
     stream: S,
     requests: RequestState,
@@ -22,9 +24,11 @@ pub(crate) struct ClientTimeout<S, F> {
 
 /// Maximum times that a client may take.
 pub(crate) struct ClientLimits<F> {
-    /// Time for sending the head of a request, and for beginning the first one.
+    /// Time for sending the head of a request. It counts from the first byte, or, for the first request, from the
+    /// opening of the connection.
     pub(crate) head: Duration,
-    /// Returns the time until the next request.
+    /// Function that returns how long the connection may stay idle between two requests. It is called each time,
+    /// because the limit depends on the number of open connections.
     pub(crate) idle: F,
 }
 
@@ -40,9 +44,9 @@ pub(crate) struct ServedRequest(RequestState);
 enum Wait {
     /// Nothing: a request is being served.
     Nothing,
-    /// The time until the next request.
+    /// The first byte of the next request.
     Request,
-    /// The time until a request's head is complete.
+    /// The end of a request's head.
     Head,
 }
 
@@ -80,12 +84,14 @@ impl<S: AsyncRead + Unpin, F: Fn() -> Duration + Unpin> AsyncRead for ClientTime
             this.wait = Wait::Nothing;
             return read;
         }
+        // The first bytes of a request start the timer for its head. Further bytes do not restart it.
         if read.is_ready() {
             if this.wait != Wait::Head {
                 this.start(Wait::Head, this.limits.head);
             }
             return read;
         }
+        // No bytes have arrived. If the last request has just ended, the idle time begins.
         if this.wait == Wait::Nothing {
             let timeout = (this.limits.idle)();
             this.start(Wait::Request, timeout);

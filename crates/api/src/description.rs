@@ -39,6 +39,7 @@ use crate::{changes, health, metrics, notify, orders, timers};
 )]
 struct Document;
 
+/// Adds the security scheme `bearer`, to which the handlers' descriptions refer.
 struct Bearer;
 
 impl utoipa::Modify for Bearer {
@@ -71,7 +72,7 @@ impl utoipa::Modify for Texts {
     }
 }
 
-/// Adds the responses that every operation on orders, timers and payments has.
+/// Adds the error responses (4XX and 5XX) to every operation on orders, timers and payments.
 struct Refusals;
 
 impl utoipa::Modify for Refusals {
@@ -97,7 +98,7 @@ impl utoipa::Modify for Refusals {
 /// Environment variable that makes the test write the document; `make definitions` sets it.
 const WRITE: &str = "OVERDUE_WRITE_DEFINITIONS";
 
-/// The description of this API, and those of the services that a shop may provide.
+/// Validates the description of this API, and those of the services that a shop may provide.
 #[test]
 fn all_documents_are_valid() {
     let services = [

@@ -7,7 +7,7 @@ use http::{HeaderMap, HeaderName, StatusCode};
 use serde::Serialize;
 use sha2::{Digest, Sha256};
 
-/// Number of bytes of the digest that are enough to distinguish two states of an order.
+/// Number of bytes of the body's SHA-256 digest that form its entity tag. They suffice to distinguish two bodies.
 const TAG_BYTES: usize = 16;
 
 /// Caches may store the response, but must revalidate it each time, because an order may be paid at any moment.
@@ -36,19 +36,21 @@ pub(crate) fn json_line(body: &impl Serialize) -> String {
 }
 
 /// Returns true if the request has an `If-Match` header that does not match this tag
-/// (<https://www.rfc-editor.org/rfc/rfc9110#section-13.1.1>). `None` means that the resource does not exist yet.
+/// (<https://www.rfc-editor.org/rfc/rfc9110#section-13.1.1>). A `tag` of `None` means that the resource does not exist
+/// yet.
 pub(crate) fn fails_if_match(request: &HeaderMap, tag: Option<&str>) -> bool {
     let matches = |tag: &str| header_list(request, IF_MATCH).any(|listed| listed == "*" || listed == tag);
     request.contains_key(IF_MATCH) && !tag.is_some_and(matches)
 }
 
-/// Returns true if `If-None-Match` matches this tag. The comparison is weak, as the RFC demands here.
+/// Returns true if `If-None-Match` matches this tag. The prefix `W/` of a weak tag is ignored, as RFC 9110 demands for
+/// this header.
 pub(crate) fn matches_if_none_match(request: &HeaderMap, tag: &str) -> bool {
     header_list(request, IF_NONE_MATCH)
         .any(|listed| listed == "*" || listed.strip_prefix("W/").unwrap_or(listed) == tag)
 }
 
-/// Returns true if the client requests the current state, and nothing older
+/// Returns true if the request has `Cache-Control: no-cache`, so that a read replica must not answer it
 /// (<https://www.rfc-editor.org/rfc/rfc9111#section-5.2.1.4>).
 pub(crate) fn requires_current_state(headers: &HeaderMap) -> bool {
     header_list(headers, CACHE_CONTROL).any(|directive| directive.eq_ignore_ascii_case("no-cache"))

@@ -1,4 +1,4 @@
-//! `/healthz` and `/readyz`, which supervisors and load balancers query, and the checks behind the latter.
+//! `/healthz` and `/readyz`, which supervisors and load balancers query, and the checks that `/readyz` runs.
 
 use std::fmt::Display;
 use std::sync::Arc;
@@ -14,10 +14,11 @@ use tokio::time::timeout;
 
 use crate::{Problem, ProblemKind};
 
-/// Checks if the servers that a process needs respond, and if it can do its work with them.
+/// The checks of `/readyz`. A process is ready if the database responds and agrees with its clock, the broker and the
+/// shop's server respond if it uses them, and none of its parts reports a problem.
 pub struct Readiness {
     database: Client,
-    /// Another server that the process needs, with its name.
+    /// Name and check of a server that the process needs besides database and broker, such as the shop's database.
     server: Option<(&'static str, ServerCheck)>,
     checks: Vec<ReadinessCheck>,
     state: Mutex<ReadinessState>,
@@ -50,7 +51,8 @@ impl Readiness {
         Self { database, server: None, checks, state: Mutex::new(ReadinessState { broker, last: None }) }
     }
 
-    /// Adds a server with this name, such as that of the shop's orders.
+    /// Adds the check of a further server, such as the database with the shop's orders. `name` appears in the reason
+    /// why the process is not ready.
     #[must_use]
     pub fn with_server(self, name: &'static str, check: ServerCheck) -> Self {
         Self { server: Some((name, check)), ..self }

@@ -37,14 +37,15 @@ impl IntoResponse for JsonResponse {
 }
 
 /// Time after which a request that has not finished is presumed dead, so that another may take over its key. It is
-/// longer than a request may take.
+/// longer than `REQUEST_TIMEOUT` in `limits.rs`.
 const LEASE: Duration = Duration::from_secs(60);
 
 /// Maximum length of a key.
 pub(crate) const KEY_BYTES_MAX: usize = 255;
 
-/// Runs `work` once per key, or each time if there is no key. `work` gets the request, so that it can mark it as done
-/// in its own transaction.
+/// Runs `work` once per key, or each time if there is no key. `target` is the method and path, such as `POST /orders`.
+/// With `body` it forms the fingerprint that detects a key that is reused for another request. `work` receives the
+/// claim on the key and passes it to `in_transaction`, which marks the change as made in the transaction that makes it.
 pub(crate) async fn once<F: Future<Output = Result<JsonResponse, Problem>>>(
     pool: &SqlxPool,
     headers: &HeaderMap,
@@ -71,7 +72,8 @@ pub(crate) async fn once<F: Future<Output = Result<JsonResponse, Problem>>>(
         }
     };
     let response = match work(Some(request.clone())).await {
-        // The request changed nothing, so the next one with this key may try again.
+        // A server error is not stored as the response. The claim is released, so that the client can retry with the
+        // same key.
         Err(problem) if problem.status().is_server_error() => {
             abandon_request(&mut *pool.get().await?, &request).await?;
             return Err(problem);

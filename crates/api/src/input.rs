@@ -1,5 +1,4 @@
-//! Validation of the paths and bodies of requests, for the handlers of orders and timers. The log is the order's log in
-//! the database.
+//! Validation of the paths and bodies of requests, for the handlers of orders and timers.
 
 use std::fmt::Display;
 use std::sync::Arc;
@@ -16,7 +15,7 @@ use serde::de::DeserializeOwned;
 use crate::service::OrderService;
 use crate::{Problem, ProblemKind};
 
-/// Maximum length of a text that is kept in the log.
+/// Maximum length of a reason, or of an operator's name or role. These texts are stored in the table `order_log`.
 pub(crate) const TEXT_CHARACTERS_MAX: usize = 500;
 
 /// Parses a JSON body. The parser's message names the field and the position, and quotes nothing of the body but names.
@@ -43,7 +42,7 @@ pub(crate) fn order_id(text: &str) -> Result<OrderId, Problem> {
 /// Order ID from the path.
 pub(crate) struct PathOrder(pub(crate) OrderId);
 
-/// Any other single name from the path.
+/// The only parameter of a path, as an unchecked text, such as the name of a gateway.
 pub(crate) struct PathSegment(pub(crate) String);
 
 impl<S: Send + Sync> FromRequestParts<S> for PathSegment {
@@ -62,7 +61,8 @@ impl FromRequestParts<Arc<OrderService>> for PathOrder {
     async fn from_request_parts(parts: &mut Parts, service: &Arc<OrderService>) -> Result<Self, Problem> {
         let PathSegment(segment) = PathSegment::from_request_parts(parts, service).await?;
         let id = order_id(&segment)?;
-        // Only a UUID has other spellings, and needs a query for the one that the table uses.
+        // A client may write a UUID differently from the table `orders`, for example in capitals, so its stored
+        // spelling is queried. Other IDs have only one spelling.
         if id.other_spellings().is_empty() {
             return Ok(Self(id));
         }
@@ -88,13 +88,13 @@ impl<S: Send + Sync> FromRequestParts<S> for PathTimer {
     }
 }
 
-/// Rejects a request whose body is not declared as JSON. Browsers let web pages send all other types to foreign servers
-/// without asking these first.
+/// Rejects a request whose body is not declared as JSON. A browser lets any web page send forms and plain text to
+/// another site, but JSON only after a CORS preflight, which this server does not grant.
 pub(crate) async fn require_json(request: Request, next: Next) -> Response {
     let kind = request.headers().get(CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).unwrap_or_default();
     let essence = kind.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
     let is_json = essence == "application/json" || (essence.starts_with("application/") && essence.ends_with("+json"));
-    // The size is exact, because the whole body has been read.
+    // An empty body needs no type. The size hint is exact, because `limits::buffer_body` has read the whole body.
     if is_json || request.body().size_hint().exact() == Some(0) {
         return next.run(request).await;
     }
@@ -102,7 +102,7 @@ pub(crate) async fn require_json(request: Request, next: Next) -> Response {
     Problem::new(ProblemKind::UnsupportedMediaType, detail).into_response()
 }
 
-/// Checks the operator of a request. Role and name must be given together, or not at all.
+/// Checks the operator of a request. The role (`kind`) and the name must be given together, or not at all.
 pub(crate) fn operator(kind: Option<String>, name: Option<String>) -> Result<Option<Operator>, Problem> {
     match (kind, name) {
         (None, None) => Ok(None),
@@ -113,7 +113,7 @@ pub(crate) fn operator(kind: Option<String>, name: Option<String>) -> Result<Opt
     }
 }
 
-/// Checks a text that is kept in the log.
+/// Checks a text that is stored in the table `order_log`. `name` is its field in the request, for the error.
 pub(crate) fn text(name: &str, value: String) -> Result<String, Problem> {
     let length = value.chars().count();
     if value.trim().is_empty() || length > TEXT_CHARACTERS_MAX || value.chars().any(char::is_control) {

@@ -1,4 +1,5 @@
-//! Limits for every request: size and time of its body, and time until its response.
+//! Middleware for every request, which `router.rs` applies in this order: a request ID, a trace span, limits on the
+//! size and time of the body, and a limit on the time until the response.
 
 use std::time::Duration;
 
@@ -49,7 +50,8 @@ pub(crate) async fn assign_request_id(mut request: Request, next: Next) -> Respo
     response
 }
 
-/// Log span of a request.
+/// Span that adds the request's ID to log lines. `assign_request_id` passes it to `run_to_completion` as an extension
+/// of the request. It is separate from the span of the distributed trace, which `trace_span` creates.
 #[derive(Clone)]
 struct LogSpan(Span);
 
@@ -82,7 +84,7 @@ fn log_response(response: &Response, took: Duration, _: &Span) {
 }
 
 /// Reads the whole body before the request is handled, within a time limit, because a client that sends a byte now and
-/// then would block others.
+/// then would otherwise occupy one of the server's limited connections.
 pub(crate) async fn buffer_body(request: Request, next: Next) -> Response {
     let (head, body) = request.into_parts();
     let problem = match tokio::time::timeout(BODY_TIMEOUT, to_bytes(body, BODY_BYTES_MAX)).await {
@@ -102,8 +104,8 @@ pub(crate) async fn buffer_body(request: Request, next: Next) -> Response {
 /// Handles the request in a task of its own, within the time limit. The task continues if the client disconnects or the
 /// time is up: stopping it half-way could leave a transaction open in the pool.
 pub(crate) async fn run_to_completion(request: Request, next: Next) -> Response {
-    // The log span must be entered in the task itself, and outside the span for tracing, or else log lines do not show
-    // it.
+    // A spawned task inherits no spans, so both are attached to it. The log span must enclose the current span, which
+    // is that of the distributed trace, or else log lines lack the request's ID.
     let span = request.extensions().get::<LogSpan>().map_or_else(Span::none, |span| span.0.clone());
     let task = tokio::spawn(next.run(request).in_current_span().instrument(span));
     match tokio::time::timeout(REQUEST_TIMEOUT, task).await {

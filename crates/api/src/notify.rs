@@ -33,7 +33,8 @@ pub(crate) async fn notify(
     service.check_is_closing()?;
     match service.notifications.take(&gateway, &headers, &body).await {
         Ok(NotificationOutcome::Credited(id, PaymentOutcome::Unchanged)) => {
-            // A trigger of the shop may have prevented the change, so the gateway should try again.
+            // The notification is valid, but the order did not change, perhaps because a trigger of the shop prevented
+            // the update. The error status makes the gateway send the notification again.
             tracing::warn!(order = %id, gateway, "a payment could not be recorded for its order");
             Err(Problem::new(ProblemKind::NotCredited, "the order could not be changed; send the notification again"))
         }
@@ -49,6 +50,7 @@ pub(crate) async fn notify(
     }
 }
 
+/// Returns the response to a notification that was not accepted, and logs the cause where an operator needs it.
 fn problem(service: &OrderService, gateway: &str, error: &NotificationError) -> Problem {
     match error {
         NotificationError::UnknownGateway(_) => {

@@ -1,3 +1,5 @@
+//! The OpenAPI description of this API, which is compiled into the program.
+
 /// Document that the test in `description.rs` generates from the code.
 pub(crate) const DOCUMENT: &str = include_str!("../../../docs/api.openapi.json");
 
@@ -7,6 +9,7 @@ pub fn openapi() -> String {
     DOCUMENT.trim_end().to_owned()
 }
 
+/// Responds to `GET /openapi.json`.
 pub(crate) async fn serve() -> ([(http::HeaderName, &'static str); 1], &'static str) {
     ([(http::header::CONTENT_TYPE, "application/json")], DOCUMENT)
 }

@@ -28,6 +28,7 @@ pub(crate) async fn show(
     PathOrder(id): PathOrder,
 ) -> Result<Response, Problem> {
     let replicated = service.read_replica(&headers, async |connection| shop::show(connection, &id).await).await;
+    // An order that the replica shows as overdue is loaded again from the primary, because it may have to be settled.
     if let Some(view) = replicated.filter(|view| !view.overdue) {
         return Ok(tagged(&headers, &view));
     }

@@ -1,4 +1,5 @@
-//! Parameters of requests, as `docs/api.openapi.json` describes them.
+//! Parameters of requests, as `docs/api.openapi.json` describes them. Only the test in `description.rs`, which
+//! generates that file, uses this module. Requests are validated in `input.rs` and `idempotency.rs`.
 
 use order::OrderId;
 use utoipa::IntoParams;

@@ -8,13 +8,15 @@ use http::Uri;
 
 use crate::problem;
 
-/// First segment of the paths of all pages.
+/// First segment of the paths of the console's pages.
 const PAGES: &str = "/console";
 
-/// Returns a service for requests without a route. It serves these pages also below a prefix.
+/// Returns a service for requests without a route. If the path contains the segment `/console`, the service removes
+/// everything before that segment and passes the request to `pages`. Otherwise it responds with 404.
 pub(crate) fn with_prefix(pages: Router) -> Router {
     let pages = pages.fallback(problem::not_found).method_not_allowed_fallback(problem::method_not_allowed);
-    // The middleware runs before `pages` chooses a route, because it belongs to another router.
+    // A router's own middleware runs only after the route is chosen. The prefix must be removed earlier, so the
+    // middleware belongs to an outer router.
     Router::new().fallback_service(pages).layer(from_fn(remove_prefix))
 }
 
@@ -24,7 +26,7 @@ async fn remove_prefix(mut request: Request, next: Next) -> Response {
     next.run(request).await
 }
 
-/// Returns the part of a path that begins with the first segment of the pages, with the query.
+/// Returns the part of a path that begins with its first segment `/console`, with the query.
 fn without_prefix(uri: &Uri) -> Option<Uri> {
     let ends_segment = |end: usize| matches!(uri.path().as_bytes().get(end), None | Some(b'/'));
     let mut places = uri.path().match_indices(PAGES);

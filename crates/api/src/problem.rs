@@ -96,32 +96,36 @@ impl From<DatabaseError> for Problem {
     }
 }
 
-/// Returns true if a statement has waited too long for a lock. PostgreSQL reports the SQLSTATE 55P03, or 57014 as for a
-/// cancellation by the user, if the lock became free in the same moment and the statement went on to the next one
-/// (`ProcessInterrupts` in `src/backend/tcop/postgres.c`).
+/// Returns true if a statement has waited too long for a lock. PostgreSQL normally reports the SQLSTATE 55P03. If the
+/// lock became free just as the timeout fired, and the statement went on to wait for another lock, it reports 57014
+/// instead, as if the user had cancelled the statement (`ProcessInterrupts` in `src/backend/tcop/postgres.c`).
 fn waited_for_lock(code: &str, message: &str) -> bool {
     code == "55P03" || (code == "57014" && message.contains("user request"))
 }
 
 impl From<SqlError> for Problem {
-    /// Converts an error of the database. Its text goes into the log and not to the client.
+    /// Converts an error of the database. Its text goes into the log and not to the client, unless one of Overdue's own
+    /// SQL functions has raised it.
     fn from(error: SqlError) -> Self {
         let code = error.as_database_error().and_then(|error| error.code()).unwrap_or_default();
         let message = error.as_database_error().map_or("", |error| error.message());
+        // The first two characters of an SQLSTATE are its class.
         match code.get(..2) {
             _ if waited_for_lock(&code, message) => Self::new(
                 ProblemKind::OrderLocked,
                 "another transaction holds a lock on the order, its stock or the timer; try again",
             ),
-            // Overdue's own SQL functions raise these codes, with a text for clients: an invalid timer, a view with two
-            // rows for one key, and a change during a watch.
+            // Overdue's own SQL functions raise these codes, with a text for clients: an invalid timer (OV004), a view
+            // with two rows for one key (OV006), and a change during a watch (OV007).
             _ if code == "OV004" => Self::new(ProblemKind::InvalidRequest, message),
             _ if code == "OV006" => Self::new(ProblemKind::Refused, message),
             _ if code == "OV007" => Self::new(ProblemKind::Watching, message),
-            // The statement got no response, the server cannot execute it now, or a right, table or column is missing.
+            // The statement got no response (no code), the transaction is read-only or aborted (25), or the database
+            // (3D), the schema (3F), or a right, table or column (42) is missing.
             None | Some("25" | "3D" | "3F" | "42") => database_away(&error),
             _ if means_busy(&code) => database_away(&error),
-            // A value, a constraint or a trigger of the shop was violated, whatever its code.
+            // Any other code counts as a rejection of the request's values, by a type, a constraint or a trigger of the
+            // shop, because a trigger can raise any code.
             Some(_) => {
                 tracing::warn!(%error, "the database rejected the values of a request");
                 Self::new(ProblemKind::Refused, "the database rejected the request; see the log")

@@ -1,3 +1,5 @@
+//! Queries to a read replica, with a fallback to the primary if the replica fails or lacks the order.
+
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 

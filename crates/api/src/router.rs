@@ -1,3 +1,5 @@
+//! All routes of the HTTP API, and the middleware around them.
+
 use std::sync::Arc;
 
 use axum::Router;
@@ -13,8 +15,8 @@ use crate::service::{Monitoring, OrderService};
 use crate::{Problem, ProblemKind};
 use crate::{auth, changes, health, input, limits, notify, openapi, orders, problem, timers};
 
-/// Returns the routes of a process: health and metrics, the order service if there is one, and the pages of another
-/// part of the program, if there are any.
+/// Returns the routes of a process: health and metrics, the order service if there is one, and the console's `pages`,
+/// if the process serves them.
 pub fn router(monitoring: Monitoring, service: Option<OrderService>, pages: Option<Router>) -> Router {
     let Monitoring { readiness, metrics } = monitoring;
     let mut router = Router::new()
@@ -43,7 +45,7 @@ pub(crate) fn not_ready(reason: watch::Receiver<String>) -> Router {
     with_limits(router.layer(map_response(closing)))
 }
 
-/// Adds the limits that hold for every request.
+/// Adds the middleware of `limits.rs` to every route. The layer that is added last runs first.
 fn with_limits(router: Router) -> Router {
     router
         .layer(from_fn(limits::run_to_completion))
@@ -52,6 +54,7 @@ fn with_limits(router: Router) -> Router {
         .layer(from_fn(limits::assign_request_id))
 }
 
+/// Returns the routes of orders and timers, which need the token, and the routes that are open to everybody.
 fn service_router(service: Arc<OrderService>) -> Router {
     let orders = Router::new()
         .route("/orders", post(changes::create))

@@ -41,11 +41,12 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum time for receiving the head of a request.
 const HEADER_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Time for which a connection is kept between two requests. Load balancers keep theirs for a minute by default, and a
-/// request that crosses with the end of its connection fails.
+/// Time for which a connection is kept between two requests. Load balancers keep theirs for a minute by default, and
+/// this time must be longer, because a request fails if it is sent just as the server closes the connection.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(75);
 
-/// The same while more than half of the connections are in use, so that idle ones do not keep new clients waiting.
+/// Replaces `IDLE_TIMEOUT` while more than half of the connections are in use, so that idle ones do not keep new
+/// clients waiting.
 const IDLE_TIMEOUT_WHEN_CROWDED: Duration = Duration::from_secs(10);
 
 /// Maximum time for completing open requests after the shutdown began.
@@ -71,13 +72,15 @@ pub async fn serve(listener: Listener, router: Router, shutdown: CancellationTok
     let _ = tokio::time::timeout(DRAIN_TIMEOUT, connections.shutdown()).await;
 }
 
-/// Responds that the process is alive, but not ready for this reason, until `has_started`. The connections are closed
-/// then, and the port stays open for [`serve`].
+/// Serves the port while the process starts: `/healthz` succeeds, and `/readyz` fails with the current value of
+/// `reason`, until `has_started` is cancelled. The connections are closed then, and the port stays open for [`serve`].
 pub async fn serve_not_ready(listener: &Listener, reason: watch::Receiver<String>, has_started: &CancellationToken) {
     let connections = accept_until(listener, &not_ready(reason), has_started).await;
     tokio::spawn(tokio::time::timeout(DRAIN_TIMEOUT, connections.shutdown()));
 }
 
+/// Accepts connections until `shutdown`, and serves each in a task of its own. Returns the handle with which the caller
+/// ends the connections that are still open.
 async fn accept_until(listener: &Listener, router: &Router, shutdown: &CancellationToken) -> GracefulShutdown {
     let permits = Arc::new(Semaphore::new(CONNECTIONS_MAX));
     let (mut peers, warnings) = (PeerPermits::default(), Throttle::default());
@@ -118,6 +121,7 @@ async fn accept_until(listener: &Listener, router: &Router, shutdown: &Cancellat
     graceful
 }
 
+/// Returns the future that serves HTTP/1.1 on one connection, within the client's time limits.
 fn serve_connection<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
     stream: S,
     peer: IpAddr,
@@ -129,7 +133,7 @@ fn serve_connection<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
     stream.set_write_timeout(Some(WRITE_TIMEOUT));
     let inner = TowerToHyperService::new(router);
     let service = service_fn(move |mut request: Request<Incoming>| {
-        // Some handlers decide by the client's address.
+        // The console reads the client's address (`console/src/router.rs`).
         request.extensions_mut().insert(peer);
         let (served, response) = (requests.serve(), inner.call(request));
         async move {
@@ -138,8 +142,8 @@ fn serve_connection<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
             response
         }
     });
-    // hyper reads between requests only if it has a timeout of its own, and `ClientTimeout` acts only during reads.
-    // This timeout is so long that those of `ClientTimeout` expire first.
+    // `ClientTimeout` enforces its limits only during reads, and hyper reads between requests only if it has a timeout
+    // of its own. hyper therefore gets one, which is so long that the limits of `ClientTimeout` expire first.
     let head_timeout = IDLE_TIMEOUT + HEADER_TIMEOUT;
     let mut http = http1::Builder::new();
     http.timer(TokioTimer::new()).header_read_timeout(head_timeout);
@@ -185,7 +189,7 @@ mod tests {
     /// Returns the client's side of a connection with these limits.
     fn connect(head: Duration, idle: Duration) -> DuplexStream {
         let (client, server) = tokio::io::duplex(4096);
-        // Longer than a client may take, which does not count while the server works.
+        // The handler takes longer than the client's limits, which must not apply while a request is served.
         let slow = async || {
             tokio::time::sleep(2 * SHORT).await;
             "done"

@@ -1,4 +1,4 @@
-//! State that the handlers share, which `overdue run` creates, and the checks that several of them make.
+//! State that the handlers share, and the checks that several handlers make. `overdue run` creates the state.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,7 +34,8 @@ pub struct OrderService {
     pub pool: SqlxPool,
     /// Read replica for requests that only read. `None` means that they use the primary.
     pub replica: Option<Arc<Replica>>,
-    /// Closes orders that are found past their deadline.
+    /// Settles an order that a request finds past its deadline, without waiting for its timeout message ("passive
+    /// close").
     pub passive: PassiveClose,
     /// Fires timers immediately, and has the list of expected kinds.
     pub timers: SharedTimers,
@@ -42,10 +43,10 @@ pub struct OrderService {
     pub notifications: Notifications,
     /// Gateways at which new orders may be paid.
     pub gateways: Gateways,
-    /// Service or database of the shop in which orders are created and changed. `None` means that orders are in
-    /// Overdue's database.
+    /// Name, for error messages, of the shop's own service or database in which orders are created and changed. `None`
+    /// means that orders are in Overdue's database.
     pub remote_shop: Option<String>,
-    /// Mode of the deployment.
+    /// Whether the deployment closes orders or only watches them.
     pub mode: Mode,
     /// Bearer token for orders and timers. `None` means that only programs on this machine have access.
     pub token: Option<Token>,
@@ -66,7 +67,8 @@ impl OrderService {
         }
     }
 
-    /// Returns an error if the shop has the orders, or changes them itself because the deployment only watches.
+    /// Returns an error if this API must not create or change orders: because they are in the shop's own database or
+    /// service, or because the deployment only watches.
     pub(crate) fn check_is_local(&self) -> Result<(), Problem> {
         let Some(place) = &self.remote_shop else { return self.check_is_closing() };
         let detail = format!("orders are in {place}: create and change them there");
@@ -83,8 +85,8 @@ impl OrderService {
         self.replica.as_ref().filter(|_| !requires_current_state(headers))?.query(read).await
     }
 
-    /// Converts the error for an order that was not found. If the shop has the orders, this one may exist
-    /// there without having been reported to Overdue.
+    /// Converts the error for an order that was not found. If the orders are in the shop's own database or service, the
+    /// error says that Overdue has not seen the order, which may exist at the shop all the same.
     pub(crate) fn not_found(&self, error: OrderError) -> Problem {
         if self.remote_shop.is_some() { error.for_remote_orders().into() } else { error.into() }
     }

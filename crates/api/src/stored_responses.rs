@@ -1,3 +1,5 @@
+//! Background task that deletes the expired responses that `idempotency.rs` has stored.
+
 use std::time::Duration;
 
 use database::SqlxPool;

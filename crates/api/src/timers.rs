@@ -1,4 +1,4 @@
-//! Requests for timers.
+//! Handlers that arm, show, cancel, fire and list timers. The crate `outbox` stores the timers.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -70,7 +70,7 @@ pub(crate) async fn arm(
         outbox::arm_timer(connection, &id, due, timer.data.as_deref().map(RawValue::get)).await?;
         Ok(tag.is_none())
     };
-    // `None` only occurs for requests with an idempotency key, and timers use none.
+    // `in_transaction` returns `None` only for a repeated request with an idempotency key, and timers use no keys.
     let is_new = in_transaction(&service.pool, None, arm).await?.unwrap_or_default();
     let status = if is_new { StatusCode::CREATED } else { StatusCode::OK };
     Ok(timer_response(status, load(&service, &id).await?))
@@ -105,7 +105,7 @@ pub(crate) async fn cancel(
 ) -> Result<Response, Problem> {
     let cancel = async |connection: &mut PgConnection| {
         let timer = outbox::lock_timer(connection, &id).await?.ok_or_else(|| unknown(&id))?;
-        // A timer that was cancelled already is a success for the client, whatever state it has read before.
+        // `If-Match` is ignored for a timer that is cancelled already, so that a repeated request succeeds.
         if timer.state != TimerState::Cancelled && fails_if_match(&headers, Some(&tag(&timer))) {
             return Err(precondition_failed(&id, Some(tag(&timer))));
         }
@@ -170,6 +170,7 @@ pub(crate) async fn list(
     Ok(tagged(&headers, &TimerList { timers: found.into_iter().map(TimerView::from).collect() }))
 }
 
+/// Returns when the timer is to fire, from the request's `due_at` or `after_s`.
 fn due(timer: &ArmTimer) -> Result<TimerDue, Problem> {
     match (&timer.due_at, timer.after_s) {
         (Some(at), None) => {

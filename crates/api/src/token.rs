@@ -1,3 +1,5 @@
+//! The bearer token with which `auth.rs` compares requests. A token in a file can be changed without a restart.
+
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -54,12 +56,14 @@ impl Token {
     pub(crate) fn is(&self, presented: &[u8]) -> bool {
         let presented = Sha256::digest(presented);
         let is_presented = |hash: &Hash| hash.ct_eq(&presented).into();
+        // `read` returns the hash of the token that the file contains now. It runs only after a mismatch.
         let read = |_: &Hash| hash(text::without_line_end(&text::read_again(self.file.as_ref()?)?)).ok();
         let current = self.hash.current();
         is_presented(&current) || self.hash.reload(&current, read).is_some_and(|hash| is_presented(&hash))
     }
 }
 
+/// Validates a token and returns its SHA-256 hash.
 fn hash(token: &str) -> Result<Hash, BadToken> {
     if let Some(place) = token.bytes().position(|byte| !byte.is_ascii_graphic()) {
         return Err(BadToken::Unsendable(place + 1));

@@ -13,8 +13,10 @@ const LOCKED_WAIT: Duration = Duration::from_secs(2);
 /// Pause between two attempts, during which the request holds no connection.
 const LOCKED_PAUSE: Duration = Duration::from_millis(200);
 
-/// Makes a change in a transaction of its own. Returns `None` if this request has made it before. While another
-/// transaction holds a lock, the request waits without a connection, because other requests need them.
+/// Makes a change in a transaction of its own. `request` is the claim on the idempotency key, if there is a key.
+/// Returns `None` if an earlier request with that key has already committed the change. While another transaction holds
+/// a lock, the change is retried, and the connection returns to the pool between attempts, because other requests need
+/// it.
 ///
 /// `change` is cloned for each attempt, because the compiler cannot prove that the future of an `AsyncFn` is `Send`.
 pub(crate) async fn in_transaction<T>(

@@ -11,7 +11,8 @@ const BEGIN: &str = "-----BEGIN ";
 
 const NOT_FOUND: &str = "it contains no certificate in PEM or DER form";
 
-/// Returns each certificate, or the reason why it cannot be used, which names it.
+/// Parses the contents of a file in PEM or DER form. The outer error means that the whole file is unusable. An inner
+/// error says why one certificate cannot be used.
 pub(crate) fn certificates(bytes: &[u8]) -> Result<Vec<Result<CertificateDer<'static>, String>>, String> {
     if bytes.trim_ascii().is_empty() {
         return Err("it is empty".to_owned());
@@ -53,15 +54,16 @@ fn is_certificate(label: &str) -> bool {
     matches!(label, "CERTIFICATE" | "X509 CERTIFICATE")
 }
 
-/// Returns a certificate with which rustls can verify others.
+/// Returns the certificate if rustls accepts it as a trust anchor, and `None` if it is damaged.
 fn anchor(der: Vec<u8>) -> Option<CertificateDer<'static>> {
     let certificate = CertificateDer::from(der);
     RootCertStore::empty().add(certificate.clone()).is_ok().then_some(certificate)
 }
 
-/// Refuses the certificate of a server or client, because no other certificate can be verified with it.
+/// Returns the certificate if it belongs to an authority or is self-signed. Any other certificate of a server or client
+/// is an error, because nothing can be verified with it.
 fn authority(certificate: CertificateDer<'static>) -> Result<CertificateDer<'static>, String> {
-    // rustls accepts certificates that this parser is too strict for.
+    // `x509_cert` is stricter than rustls. A certificate that it cannot parse is kept, because rustls has accepted it.
     let Ok(Certificate { tbs_certificate: contents, .. }) = Certificate::from_der(&certificate) else {
         return Ok(certificate);
     };

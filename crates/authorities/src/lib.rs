@@ -3,9 +3,8 @@
 //!
 //! [`http_client`] creates the HTTP clients that trust them, and [`check_url`] reports machines without any authority.
 //!
-//! The authorities belong to the process, like the cryptography that rustls uses, because all of its clients trust the
-//! same ones.
-//! A client that is created before [`Authorities::install`] does not know them.
+//! The authorities are stored in a global, because all TLS clients of a process trust the same ones. A client that is
+//! created before [`Authorities::install`] does not trust them.
 
 mod certificates;
 
@@ -17,7 +16,7 @@ use rustls::pki_types::CertificateDer;
 
 use crate::certificates::certificates;
 
-/// Authorities of a file.
+/// The authorities that were read from one file, and the reasons why other certificates of the file are unusable.
 #[derive(Debug)]
 pub struct Authorities {
     certificates: Vec<CertificateDer<'static>>,
@@ -43,7 +42,7 @@ impl Authorities {
         Ok(Self { certificates: usable, unusable })
     }
 
-    /// Returns the reason for each certificate of the file that cannot be used. The others can.
+    /// Returns the reason for each certificate of the file that cannot be used.
     #[must_use]
     pub fn unusable(&self) -> &[String] {
         &self.unusable
@@ -62,7 +61,8 @@ pub fn installed() -> &'static [CertificateDer<'static>] {
 }
 
 /// Creates an HTTP client that trusts the installed authorities and those of the system. If there are none at all, as
-/// on a minimal Debian, the client can still call `http://` URLs. Check the others with [`check_url`].
+/// on a minimal Debian, the client can still call `http://` URLs. Check `https://` URLs with [`check_url`]. `build` is
+/// a function, because a machine without authorities needs a second builder.
 pub fn http_client(build: impl Fn() -> ClientBuilder) -> Result<Client, Error> {
     build().tls_certs_merge(for_http()).build().or_else(|error| match exist() {
         true => Err(error),

@@ -11,10 +11,11 @@ use text::Reloadable;
 use crate::users::{TooManyAttempts, Users};
 use crate::users_file::Role;
 
-/// Ways to log in: by password, or by a proxy that has authenticated the user. If neither is configured, only requests
-/// from this machine are accepted, and they may do everything.
+/// `Access` decides who may use the console. Users log in with a password, or a trusted proxy authenticates them. If
+/// neither is configured, only requests from this machine are accepted, and they may run every action.
 pub struct Access {
-    /// The file is read again when a login fails, because the password may be new.
+    /// Users from `OVERDUE_CONSOLE_USERS_FILE`. The file is read again when a login fails, because the password may be
+    /// new.
     users: Reloadable<Users>,
     proxy: Option<TrustedProxy>,
 }
@@ -63,12 +64,14 @@ impl Access {
         Self { users: Reloadable::new(users), proxy }
     }
 
-    /// Returns true if users can be told apart. Otherwise the console must be reachable only from this machine.
+    /// Returns true if users or a proxy are configured. Otherwise the console must be reachable only from this machine.
     #[must_use]
     pub fn identifies_users(&self) -> bool {
         !self.users.current().is_empty() || self.proxy.is_some()
     }
 
+    /// Identifies the user of a request: by the trusted proxy's header, or else by HTTP Basic. If no login is
+    /// configured, it checks instead that the request comes from this machine. `peer` is the address of the connection.
     pub(crate) async fn authenticate(
         &self,
         version: Version,
@@ -110,7 +113,7 @@ impl Access {
     fn name_from_proxy(&self, headers: &HeaderMap, peer: Option<IpAddr>) -> Option<String> {
         let peer = peer?.to_canonical();
         let proxy = self.proxy.as_ref().filter(|proxy| proxy.addresses.contains(&peer))?;
-        let name = text(headers, &proxy.header);
+        let name = header_text(headers, &proxy.header);
         let is_valid = !name.is_empty() && name.len() <= NAME_BYTES_MAX && !name.chars().any(char::is_control);
         is_valid.then_some(name)
     }
@@ -128,12 +131,12 @@ impl Access {
     }
 }
 
-/// Returns the reason why a request does not come from this machine itself.
+/// Returns the reason why a request does not come from this machine itself, or `None` if it does.
 ///
-/// A proxy on this machine may hide itself. Some proxies still reveal themselves: they use HTTP/1.0, or their page has
-/// another origin than the host that they call.
+/// The peer's address proves nothing, because a proxy on this machine can forward requests from anywhere. A proxy that
+/// adds no header of its own can still be recognised if it uses HTTP/1.0, or if `Origin` and `Host` differ.
 fn why_not_local(version: Version, headers: &HeaderMap) -> Option<String> {
-    let (host, origin) = (text(headers, &HOST), text(headers, &ORIGIN));
+    let (host, origin) = (header_text(headers, &HOST), header_text(headers, &ORIGIN));
     let short = |text: &str| text.chars().take(100).collect::<String>();
     if let Some(header) = PROXY_HEADERS.into_iter().find(|header| headers.contains_key(*header)) {
         return Some(format!("the request comes through a proxy, because it has the header {header}"));
@@ -163,11 +166,11 @@ pub(crate) fn foreign_origin(method: &Method, headers: &HeaderMap) -> Option<Str
     if matches!(*method, Method::GET | Method::HEAD) {
         return None;
     }
-    let site = text(headers, &HeaderName::from_static("sec-fetch-site"));
+    let site = header_text(headers, &HeaderName::from_static("sec-fetch-site"));
     if !site.is_empty() {
         return (site != "same-origin").then(|| format!("the request comes from another site's page ({site})"));
     }
-    let (origin, host) = (text(headers, &ORIGIN), text(headers, &HOST));
+    let (origin, host) = (header_text(headers, &ORIGIN), header_text(headers, &HOST));
     let is_own = origin.is_empty() || is_same_host(&origin, &host);
     (!is_own).then(|| {
         format!(
@@ -176,7 +179,7 @@ pub(crate) fn foreign_origin(method: &Method, headers: &HeaderMap) -> Option<Str
     })
 }
 
-fn text(headers: &HeaderMap, name: &HeaderName) -> String {
+fn header_text(headers: &HeaderMap, name: &HeaderName) -> String {
     headers.get(name).map(|value| String::from_utf8_lossy(value.as_bytes()).trim().to_owned()).unwrap_or_default()
 }
 

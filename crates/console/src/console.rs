@@ -20,9 +20,9 @@ use crate::snapshot::{Queues, Snapshots};
 
 /// Connections and settings that the console needs from its process.
 pub struct Context {
-    /// Connections for queries and for operators' actions.
+    /// Connections of tokio-postgres, for the tables of the crate `store`.
     pub client: Client,
-    /// Connections for orders and timers, whose functions need the other driver.
+    /// Connections of sqlx, for orders and timers, because the crates `shop` and `outbox` use that driver.
     pub pool: SqlxPool,
     /// Broker to which parked messages are published again. `None` means that none is configured.
     pub broker: Option<Broker>,
@@ -32,9 +32,10 @@ pub struct Context {
     pub management: Option<(Management, String)>,
     /// Maximum time until the broker confirms a message.
     pub confirm_timeout: Duration,
-    /// Closes an order within the request. Without it a worker closes the order.
+    /// Settles an order in this process when an operator closes it. With `None`, a worker settles the order.
     pub passive: Option<PassiveClose>,
-    /// Service or database of the shop if it has the orders. They cannot be changed here then.
+    /// Name of the shop's own service or database, if the orders are stored there. The console cannot change such
+    /// orders.
     pub shop: Option<String>,
     /// Lanes, from which an order's next steps are predicted.
     pub lanes: Lanes,
@@ -97,12 +98,13 @@ impl Console {
         self.context.client.clone()
     }
 
-    /// Returns true if the shop has the orders.
+    /// Returns true if the orders are stored in the shop's own service or database.
     pub(crate) fn has_remote_orders(&self) -> bool {
         self.context.shop.is_some()
     }
 
-    /// Fails if the shop has the orders, because then only the shop can change them.
+    /// Fails if the orders are stored in the shop's own service or database, because only the shop can change them
+    /// there.
     pub(crate) fn check_orders_are_local(&self) -> anyhow::Result<()> {
         match &self.context.shop {
             None => Ok(()),

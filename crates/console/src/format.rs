@@ -1,4 +1,4 @@
-//! Values as the pages show them.
+//! Formatting of times, numbers, amounts, paths and untrusted texts for the pages.
 
 use std::time::Duration;
 
@@ -122,11 +122,13 @@ pub(crate) fn count(count: Count, t: &Texts) -> String {
     if count.is_more { fill(t.or_more, &[&counted]) } else { counted }
 }
 
-/// Returns the number of messages that are parked for one reason, which the snapshot counts only up to `GROUP_MAX`.
+/// Converts the counted messages of one reason for parking into a `Count`. A number above `GROUP_MAX` only means "more
+/// than that", because the query stops counting there.
 pub(crate) fn group_size(counted: i64) -> Count {
     Count { number: u64::try_from(counted.min(GROUP_MAX)).unwrap_or_default(), is_more: counted > GROUP_MAX }
 }
 
+/// Formats the number of parked messages of one reason, such as `12` or `1,000 or more`.
 pub(crate) fn messages(counted: i64, t: &Texts) -> String {
     count(group_size(counted), t)
 }
@@ -141,15 +143,15 @@ pub(crate) fn encode(text: &str) -> String {
     utf8_percent_encode(text, &UNRESERVED).to_string()
 }
 
-/// Returns the path of an order's page. IDs of one or two dots go into the query, because browsers remove such segments
-/// from a path, in whatever encoding. So do IDs with a slash, because some proxies decode it.
+/// Returns the path of an order's page. The ID is usually a segment of the path, but goes into the query in two cases:
+/// browsers remove the segments `.` and `..` even if they are encoded, and some proxies decode an encoded slash.
 pub(crate) fn order_path(id: &str) -> String {
     let is_segment = !matches!(id, "" | "." | "..") && !id.contains('/');
     format!("/console/orders{}{}", if is_segment { "/" } else { "?order=" }, encode(id))
 }
 
-/// Makes a foreign text safe to show: control characters and characters that change the reading direction become
-/// escapes.
+/// Makes an untrusted text, such as an order ID or a gateway's error, readable: control characters, invisible
+/// characters and those that change the reading direction become escapes. HTML is escaped by the templates, not here.
 pub(crate) fn plain(text: &str) -> String {
     let hidden =
         |c: char| matches!(c, '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2060}'..='\u{206f}' | '\u{feff}');

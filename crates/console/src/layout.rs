@@ -35,6 +35,7 @@ pub(crate) struct Layout {
 pub(crate) struct Notice {
     /// CSS class for the colour: `good`, `bad` or `plain`.
     pub(crate) tone: &'static str,
+    /// State of the action as a word in the user's language.
     pub(crate) state: &'static str,
     pub(crate) text: String,
     /// Items that are done, and all items.
@@ -58,8 +59,8 @@ pub(crate) struct Outage {
     pub(crate) shown: Option<Moment>,
 }
 
-/// Handlers extract the frame before they load the page's content: if the frame reports that an action has ended, the
-/// content must show the result.
+/// `Layout` is an extractor, so it reads the state of the last action before the handler loads the page's content. In
+/// the other order, a page could report an action as done and still show the rows from before it.
 impl FromRequestParts<Arc<Console>> for Layout {
     type Rejection = ExtensionRejection;
 
@@ -90,7 +91,8 @@ impl Layout {
         if self.refreshes { self.request.every } else { 0 }
     }
 
-    /// Loads the action that the query parameter `done` names.
+    /// Returns the notice for the action whose ID is in the query parameter `done`. The redirect after an action sets
+    /// that parameter (`actions/mod.rs`).
     async fn load_notice(&self, console: &Console) -> Option<Notice> {
         let id: i64 = self.request.query.optional("done")?.parse().ok()?;
         let row = OperatorActions::new(console.client()).get(id).await.ok()??;
@@ -170,9 +172,11 @@ impl Layout {
         fill(self.t.user_and_role, &[&self.request.visitor.name, &may])
     }
 
+    /// Returns the outages of PostgreSQL, RabbitMQ and the shop's database.
     pub(crate) fn outages(&self) -> Vec<Outage> {
         let (database, queues) = (&self.snapshot.database, &self.snapshot.queues);
-        // Outages and responses have times by this machine's clock.
+        // The snapshot notes outages and responses by this machine's clock, so `self.now`, which is the database's
+        // time, does not fit here.
         let now = OffsetDateTime::now_utc();
         let outage = |title, outage: &Option<(OffsetDateTime, String)>, shown: Option<OffsetDateTime>| {
             let (since, error) = outage.clone()?;
@@ -209,10 +213,12 @@ fn time_of(snapshot: &Snapshot) -> OffsetDateTime {
     last.map_or(local, |(database, at)| database.overview.now + (local - *at))
 }
 
+/// Renders a page with the status 200.
 pub(crate) fn render(template: &impl Template) -> Response {
     rendered(StatusCode::OK, template)
 }
 
+/// Renders a page with the given status.
 pub(crate) fn rendered(status: StatusCode, template: &impl Template) -> Response {
     match template.render() {
         Ok(page) => (status, Html(page)).into_response(),

@@ -15,9 +15,9 @@ use crate::users_file::Role;
 pub(crate) struct PageRequest {
     pub(crate) visitor: Visitor,
     pub(crate) language: Language,
-    /// Path of the page to which [`PageRequest::here`] leads.
+    /// Path of the page that links to "this page" lead to. It differs from `requested` only after `with_page`.
     pub(crate) path: String,
-    /// Path that the browser has requested, and from which it follows links.
+    /// Path that the browser has requested. All links are relative to it.
     requested: String,
     pub(crate) query: Parameters,
     /// Interval in seconds at which the page refreshes itself. 0 turns that off.
@@ -39,8 +39,8 @@ impl PageRequest {
         Self { visitor, language: language(headers), requested: path.clone(), path, query, every }
     }
 
-    /// Returns this request for another page, whose path may have a query. The browser still follows links from the
-    /// address that it has requested.
+    /// Makes the links to "this page" lead to `page`, a path that may have a query. Error pages use this, because the
+    /// requested URL may be that of an action, which cannot be opened with GET.
     pub(crate) fn with_page(self, page: &str) -> Self {
         let (path, query) = page.split_once('?').unwrap_or((page, ""));
         Self { path: path.to_owned(), query: Parameters::parse(query.as_bytes()), ..self }
@@ -54,17 +54,17 @@ impl PageRequest {
         self.visitor.role == Role::Act
     }
 
-    /// Returns the reference to the folder of all pages, for files such as style sheets.
+    /// Returns the relative URL of the console's root, for files such as style sheets.
     pub(crate) fn root(&self) -> String {
         to_root(&self.requested)
     }
 
-    /// Returns a link to a path of the console.
+    /// Returns a relative link to a path of the console, without the refresh interval.
     pub(crate) fn link_to(&self, path: &str) -> String {
         relative(&self.requested, path)
     }
 
-    /// Returns a link that keeps the refresh interval.
+    /// As `link_to`, and adds the user's refresh interval unless it is the default. Pages use this for their links.
     pub(crate) fn link(&self, path: &str) -> String {
         if self.every == REFRESH_INTERVALS[0] {
             return self.link_to(path);
@@ -87,13 +87,14 @@ impl PageRequest {
     /// Returns the link to this page with another value in its query.
     pub(crate) fn here_with(&self, name: &str, value: &str) -> String {
         if self.path == self.requested {
-            // The address stays as the browser knows it, because its scripts put the new page in place of the old one.
+            // A link that is only a query keeps the browser's path exactly as it is. That matters because a refresh
+            // inserts the new content into the open page, where its relative links are resolved against that path.
             return format!("?{}", self.query.with(name, value));
         }
         self.link_to(&self.path_with(name, value))
     }
 
-    /// Returns the path of this page in this process, with another value in its query.
+    /// Returns the absolute path of this page, which begins with `/console`, with another value in its query.
     pub(crate) fn path_with(&self, name: &str, value: &str) -> String {
         let query = self.query.with(name, value);
         if query.is_empty() { self.path.clone() } else { format!("{}?{query}", self.path) }

@@ -6,11 +6,13 @@ use std::time::Duration;
 use store::{HEARTBEAT_EVERY, ProcessRow};
 use time::OffsetDateTime;
 
-/// `PaidMeter` derives the orders paid per second from heartbeats. A heartbeat has the number of orders that became
-/// paid through its process since its start, and no table has that per minute, so the meter compares two readings.
+/// `PaidMeter` derives the orders paid per second from heartbeats. No table counts paid orders per minute, but each
+/// heartbeat has the total of its process since the start. The meter therefore keeps earlier totals, and subtracts them
+/// from the current ones.
 #[derive(Default)]
 pub(crate) struct PaidMeter {
-    /// Oldest first. The first one is as old as the period, if there has been time for that.
+    /// Earlier totals, the oldest first. The rate is measured from the first, which is about `PERIOD` old once the
+    /// meter has run that long.
     readings: VecDeque<Reading>,
 }
 
@@ -32,7 +34,8 @@ const PERIOD: Duration = Duration::from_secs(60);
 const AGE_MAX: Duration = Duration::from_secs(150);
 
 impl PaidMeter {
-    /// Reads the processes' counters at the database's time `now`. Returns `None` until two heartbeats have passed.
+    /// Stores the processes' counters at the database's time `now`, and returns the rate. Returns `None` until the
+    /// oldest reading is two heartbeat intervals old.
     pub(crate) fn read(&mut self, processes: &[ProcessRow], now: OffsetDateTime) -> Option<PaidRate> {
         while self.readings.get(1).is_some_and(|second| now - second.at >= PERIOD) {
             self.readings.pop_front();
@@ -51,6 +54,8 @@ fn rate(first: &Reading, processes: &[ProcessRow], now: OffsetDateTime) -> Optio
     let period = Duration::try_from(now - first.at).ok().filter(|period| *period >= 2 * HEARTBEAT_EVERY)?;
     let since_first = |process: &ProcessRow| match first.paid.get(&process.heartbeat.id) {
         Some(before) => paid(process).saturating_sub(*before),
+        // A process that the first reading lacks counts in full if it has started since. If it is older, its total
+        // includes payments from before the period, so it is left out.
         None if process.up_for <= period => paid(process),
         None => 0,
     };

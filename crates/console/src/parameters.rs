@@ -1,3 +1,5 @@
+//! Parameters of a URL's query or of a submitted form.
+
 use url::form_urlencoded::{Serializer, parse};
 
 /// Names and values of a query or a form, in their order. A name can occur several times.

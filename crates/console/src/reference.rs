@@ -1,14 +1,14 @@
-//! Relative references, with which the browser finds the console below any path. A proxy may serve it at
-//! `/tools/overdue/console`, and only the browser knows that path.
+//! Relative URLs ("references") for all links of the console. A proxy may serve the console at another path, such as
+//! `/tools/overdue/console`, which this process never sees, so absolute links would break.
 
 /// Path of the console in this process.
 const ROOT: &str = "/console";
 
-/// Returns the reference from the requested path to the folder of all pages. It is empty or ends with a slash.
+/// Returns the reference from the requested path to `/console/`. It is empty or ends with a slash.
 pub(crate) fn to_root(requested: &str) -> String {
     match requested.strip_prefix(ROOT).and_then(|rest| rest.strip_prefix('/')) {
         Some(rest) => "../".repeat(rest.matches('/').count()),
-        // Browsers resolve references from the last slash on.
+        // The requested path is `/console` without a final slash, so the browser resolves references against `/`.
         None => "console/".to_owned(),
     }
 }

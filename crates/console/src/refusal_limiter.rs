@@ -2,7 +2,8 @@ use std::num::NonZeroU32;
 
 use governor::{DefaultKeyedRateLimiter, Quota, RateLimiter};
 
-/// Limits how many refused actions of each operator are recorded, so that nobody can fill the table with them.
+/// Limits how many refused actions of each operator are stored in `operator_actions`, so that a user without the right
+/// to act cannot fill that table.
 pub(crate) struct RefusalLimiter(DefaultKeyedRateLimiter<String>);
 
 const PER_MINUTE: NonZeroU32 = NonZeroU32::new(6).unwrap();

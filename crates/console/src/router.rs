@@ -101,7 +101,9 @@ async fn authenticate(console: ConsoleState, mut request: Request, next: Next) -
     let peer = request.extensions().get::<IpAddr>().copied();
     let original = request.extensions().get::<OriginalUri>().map(|OriginalUri(uri)| uri.path().to_owned());
     if original.is_some_and(|original| original != request.uri().path()) {
-        // The rule with which the proxy names its users may apply to /console alone, and not to this longer path.
+        // The request came with a path prefix, which `api/src/prefix.rs` has removed. The proxy may authenticate only
+        // paths that begin with `/console`. On other paths a client could send the header with the user's name itself,
+        // so the header is not trusted.
         console.context.access.remove_proxy_user(request.headers_mut());
     }
     let (path, language) = (request.uri().path().to_owned(), language(request.headers()));
@@ -178,7 +180,8 @@ async fn not_found(console: ConsoleState, Extension(request): Extension<PageRequ
 async fn choose_language(Extension(request): Extension<PageRequest>) -> Response {
     let back = Some(request.query.get("back")).filter(|back| is_console_path(back)).unwrap_or("/console");
     let language = Language::parse(request.query.get("to")).unwrap_or(request.language);
-    // Without a path, the cookie applies to the folder of this address, below whatever path a proxy serves it.
+    // The cookie has no `Path`, so the browser applies it to the folder of this URL. That is the console's root, also
+    // if a proxy serves the console at another path.
     let cookie = format!("{LANGUAGE_COOKIE}={}; Max-Age=31536000; SameSite=Lax; HttpOnly", language.code());
     ([(SET_COOKIE, cookie)], Redirect::to(&request.link_to(back))).into_response()
 }

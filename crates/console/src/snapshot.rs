@@ -15,6 +15,8 @@ use tokio::time::timeout;
 
 use crate::paid_meter::{PaidMeter, PaidRate};
 
+/// `Snapshots` caches the state of PostgreSQL and RabbitMQ. Pages call `latest`, and actions call `renew`; both start
+/// `refresh`, which runs the queries.
 pub(crate) struct Snapshots {
     client: Client,
     queues: Queues,
@@ -40,7 +42,7 @@ struct State {
     paid_meter: PaidMeter,
 }
 
-/// `Snapshot` is the state of both servers at about the same time.
+/// `Snapshot` is the state of PostgreSQL and RabbitMQ at about the same time.
 #[derive(Clone, Default)]
 pub(crate) struct Snapshot {
     pub(crate) database: LastResponse<DatabaseState>,
@@ -65,6 +67,7 @@ pub(crate) struct DatabaseState {
     /// Parked messages by reason.
     pub(crate) groups: Vec<ParkedGroup>,
     pub(crate) gateways: Vec<RegisteredGateway>,
+    /// Webhook endpoints whose deliveries are stopped.
     pub(crate) stopped: Vec<StoppedEndpoint>,
     /// Actions of operators that have begun and not ended.
     pub(crate) under_way: Vec<ActionRow>,
@@ -145,12 +148,13 @@ impl Snapshots {
         !matches!(self.queues, Queues::NotConfigured)
     }
 
+    /// Returns true if the queues' figures come from the management API, which reports more than AMQP.
     pub(crate) fn by_management(&self) -> bool {
         matches!(self.queues, Queues::Management(..))
     }
 
-    /// Returns the latest snapshot, and starts a refresh if it is old. Only the first page waits for the refresh to
-    /// end.
+    /// Returns the latest snapshot, and starts a refresh if it is old. The caller waits for the refresh only for `WAIT`
+    /// and otherwise gets the old snapshot, unless there is none yet or `renew` has marked it as outdated.
     pub(crate) async fn latest(self: &Arc<Self>) -> Snapshot {
         let refreshed_at = self.state().refreshed_at;
         if refreshed_at.is_none_or(|at| at.elapsed() >= FRESH_FOR) {
@@ -223,8 +227,9 @@ async fn within_timeout<T, E: std::fmt::Display>(query: impl Future<Output = Res
     }
 }
 
-/// Loads the state of the database. Of `minutes`, which were loaded before, the last two are loaded again: the last one
-/// may not have been over, and heartbeats for the one before it may have been outstanding.
+/// Loads the state of the database. `minutes` has the totals per minute from the previous snapshot. They are reused
+/// except for the last two, which may have grown since, because processes add their work only with their next
+/// heartbeat.
 async fn load_database_state(client: &Client, mut minutes: Vec<MinuteTotals>) -> Result<DatabaseState, StoreError> {
     let processes = Processes::new(client.clone());
     let since = minutes.last().map(|minute| minute.at - Duration::from_secs(60));

@@ -27,7 +27,7 @@ impl Layout {
         self.request.link(&format!("/console/parked/{id}"))
     }
 
-    /// Makes a foreign text safe to show.
+    /// Makes control characters and invisible characters of an untrusted text visible.
     pub(crate) fn plain(&self, text: &str) -> String {
         plain(text)
     }
@@ -55,7 +55,8 @@ impl Layout {
         money(*minor, currency)
     }
 
-    /// Returns a time as HTML, with its distance from now. It contains no foreign text.
+    /// Returns a time as HTML, with its distance from now. Templates may insert it unescaped, because it contains no
+    /// untrusted text.
     pub(crate) fn time(&self, at: &OffsetDateTime) -> String {
         self.time_of(&Moment::of(*at, self.now))
     }
@@ -105,11 +106,12 @@ impl Layout {
         if why_not.is_some() { " disabled" } else { self.disabled() }
     }
 
-    /// Returns the reason why a button is disabled, or else `otherwise`.
+    /// Returns the help text below a button: the reason why the button is disabled, or `otherwise` if it is enabled.
     pub(crate) fn hint<'a>(&'a self, why_not: &'a Option<String>, otherwise: &'a str) -> &'a str {
         if self.may_act() { why_not.as_deref().unwrap_or(otherwise) } else { self.t.why_disabled }
     }
 
+    /// As `hint`, for a button that only the user's role can disable.
     pub(crate) fn hint_of_role<'a>(&'a self, otherwise: &'a str) -> &'a str {
         if self.may_act() { otherwise } else { self.t.why_disabled }
     }

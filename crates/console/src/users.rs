@@ -15,16 +15,16 @@ use tokio::sync::Semaphore;
 
 use crate::users_file::{self, InvalidUsers, NAME_BYTES_MAX, Password, Role, User};
 
-/// Users of the file.
+/// `Users` has the users from `OVERDUE_CONSOLE_USERS_FILE` (parsed by `users_file.rs`), and checks their passwords.
 pub struct Users {
     by_name: BTreeMap<String, User>,
     /// Results of earlier logins by fingerprint of the credentials: the user's name, or `None` if the password was
-    /// wrong. Browsers send the password with every request, and Argon2 is slow on purpose. Wrong ones are kept because
-    /// an open page goes on sending an old password.
+    /// wrong. They are cached because browsers send the password with every request, and Argon2 is slow on purpose.
+    /// Failures are cached too, so that an open page that keeps sending an old password does not use up `attempts`.
     logins: Mutex<HashMap<[u8; 32], Option<String>>>,
     /// Secret of this process that makes the fingerprints useless outside it.
     pepper: [u8; 32],
-    /// Limits how many processors hash passwords, because orders need them too.
+    /// Limits how many passwords are hashed at once, so that logins leave CPU time for closing orders.
     hashing: Arc<Semaphore>,
     /// Limits guesses by address and name. Behind a proxy all users have the same address, so a limit by address alone
     /// would let one attacker lock out everybody.
@@ -118,7 +118,8 @@ impl Users {
         match self.by_name.get(name).and_then(|user| user.password.as_ref()) {
             Some(Password::Argon2(hash)) => self.verify(hash, password).await,
             other => {
-                // Every name takes equally long, so that the time does not reveal which names exist.
+                // The user is unknown, has no password, or has a `password_file`, so no slow hash is needed. One is
+                // computed anyway, so that the response time does not reveal which names exist.
                 self.verify(DECOY_HASH, password).await;
                 other == Some(&Password::digest_of(password))
             }

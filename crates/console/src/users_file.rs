@@ -34,7 +34,8 @@ pub(crate) struct User {
 pub(crate) enum Password {
     /// Hash that `overdue console-password` prints.
     Argon2(String),
-    /// Digest of the text in a `password_file`. A slow hash would protect nothing, because the file has the text.
+    /// Digest of the password in a `password_file`. A slow hash would protect nothing, because that file contains the
+    /// password in plain text.
     Sha256([u8; 32]),
 }
 

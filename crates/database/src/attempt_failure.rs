@@ -8,8 +8,10 @@ use crate::session::Target;
 #[derive(Debug)]
 pub(crate) struct AttemptFailure {
     /// True if the server responded and refused the connection, because of TLS or of its access rules (SQLSTATE 28000).
+    /// With `sslmode=prefer` or `allow`, `Connector` then tries the same server with the other choice of TLS.
     pub(crate) refused: bool,
-    /// True if later attempts fail as well, until a setting, a right or a certificate is changed.
+    /// True if later attempts fail as well, until a setting, a right or a certificate is changed. If that holds for all
+    /// attempts, `Connector` returns `DatabaseError::Refused`, and otherwise `Unreachable`.
     pub(crate) is_lasting: bool,
     pub(crate) reason: String,
     /// Tables that hide rows from the user, if that is the reason.

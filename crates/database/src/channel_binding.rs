@@ -1,5 +1,9 @@
-//! Implementation of `channel_binding=require` for sqlx, which does not support it: tokio-postgres logs in, and sqlx
-//! then uses the same connection through a socket that accepts only this process.
+//! Implementation of `channel_binding=require` for sqlx, which does not support it. Channel binding ties the login to
+//! the TLS connection, so that nobody can intercept it.
+//!
+//! tokio-postgres logs in, and this module takes the TLS stream away from it. sqlx then connects to a Unix-domain
+//! socket that accepts only this process. There this module plays the server's part of a successful login, and
+//! afterwards copies all bytes between that socket and the TLS stream.
 
 use std::io;
 use std::pin::Pin;
@@ -17,10 +21,11 @@ use tokio_postgres::{Config, Error};
 use tokio_postgres_rustls::MakeRustlsConnect;
 use uuid::Uuid;
 
-/// TLS connection that outlives the driver that has logged in on it.
+/// TLS stream that tokio-postgres and `log_in` both own, so that it stays open when the driver is dropped.
 struct SharedStream<S>(Arc<Mutex<S>>);
 
-/// TLS connector that keeps a second reference to the connection.
+/// TLS connector that stores a second reference to its stream in `captured`, because tokio-postgres does not give the
+/// stream back.
 struct CapturingConnector<C, S> {
     connector: C,
     captured: Arc<Mutex<Option<SharedStream<S>>>>,
@@ -91,7 +96,8 @@ async fn log_in(
     let capturing = CapturingConnector { connector, captured: Arc::clone(&captured) };
     let (client, connection) = config.connect_raw(stream, capturing).await?;
     let version = connection.parameter("server_version").unwrap_or_default().to_owned();
-    // Client and connection are dropped before they have run, so that neither ends the session on the server.
+    // The connection's future is dropped without being polled, so that it never sends the `Terminate` message that
+    // would end the session on the server.
     drop((client, connection));
     let shared = captured.lock().unwrap_or_else(PoisonError::into_inner).take();
     let stream = shared.and_then(|SharedStream(stream)| Arc::into_inner(stream));
@@ -102,6 +108,7 @@ async fn log_in(
 /// Sends the messages with which a server confirms a login to a driver that has just connected
 /// (<https://www.postgresql.org/docs/current/protocol-flow.html#PROTOCOL-FLOW-START-UP>).
 async fn confirm_login(driver: &mut UnixStream, version: &str) -> io::Result<()> {
+    // The driver's start-up message is read and discarded. Its length includes the four bytes of the length itself.
     let length = driver.read_u32().await?.saturating_sub(4);
     let mut startup = driver.take(length.into());
     tokio::io::copy(&mut startup, &mut tokio::io::sink()).await?;

@@ -15,7 +15,8 @@ pub(crate) struct CheckedConnection<C> {
     connection: C,
     at: Instant,
     policies: PolicyVersion,
-    /// True if tables show this session all rows because of their policies. These are compared before each use.
+    /// True if the session runs with `row_security = on`. A changed policy would then hide rows without an error, so
+    /// the connection is checked before each use.
     relies_on_policies: bool,
 }
 
@@ -41,7 +42,7 @@ impl<C> CheckedConnection<C> {
         self.relies_on_policies
     }
 
-    /// Records another successful check.
+    /// Notes that a check has succeeded just now. Returns `Ok`, as the result for the pool's `recycle`.
     pub(crate) fn mark_checked(&mut self) -> RecycleResult<DatabaseError> {
         self.at = Instant::now();
         Ok(())

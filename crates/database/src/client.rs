@@ -55,8 +55,8 @@ impl Client {
         Self { answer_timeout, ..self }
     }
 
-    /// Returns a client that plans each statement anew. A plan that is kept from when a table was small can read all
-    /// of it after a sudden growth.
+    /// Returns a client that prepares and plans each statement anew. A cached plan that was made while a table was
+    /// small may scan the whole table, which is slow after the table has grown suddenly.
     #[must_use]
     pub fn replanning(&self) -> Self {
         Self { keeps_plans: false, ..self.clone() }
@@ -77,7 +77,8 @@ impl Client {
     /// Checks that a connection is available and that tables show it all rows.
     ///
     /// # Errors
-    /// [`DatabaseError::Unreachable`] and [`DatabaseError::Refused`] give the reason if there is none. [`DatabaseError::HiddenRows`].
+    /// [`DatabaseError::Unreachable`] and [`DatabaseError::Refused`] if no connection can be made.
+    /// [`DatabaseError::HiddenRows`] if row security hides rows from the user.
     pub async fn probe(&self) -> Result<(), DatabaseError> {
         let mut connection = self.pool.get().await?;
         match row_security::hidden_from_user(&mut **connection).await {
@@ -90,7 +91,8 @@ impl Client {
     /// settings need. PgBouncer assigns each transaction to any free session, unless it is configured otherwise.
     pub async fn probe_sessions(&self) -> Result<(), DatabaseError> {
         let (first, second) = (self.pool.take().await?, self.pool.take().await?);
-        // Sessions of two open connections must differ and must not change.
+        // Behind a pooler that shares sessions, two open connections may report the same server process, or one
+        // connection may report another process the second time.
         let sessions = [session(&first).await, session(&second).await, session(&first).await];
         let [Ok(first), Ok(second), Ok(later)] = sessions else { return self.probe().await };
         if first == second || first != later {
@@ -153,8 +155,9 @@ impl Client {
         self.clone().answering_within(Duration::from_mins(10)).transaction(unlimited).await
     }
 
-    /// Runs some work on one connection. The connection is discarded if it may be at fault, because a new one may reach
-    /// a better server.
+    /// Runs some work on one connection, within the time limit for a call. All queries above go through this function.
+    /// After a timeout or an error that the connection may have caused, the connection is discarded, because a new one
+    /// may reach a working server.
     pub async fn within<T>(
         &self,
         work: impl AsyncFnOnce(&mut ClientWrapper) -> Result<T, Error>,
@@ -167,14 +170,16 @@ impl Client {
             Err(_) => CallError::Silent(self.answer_timeout.as_millis()),
         };
         drop(deadpool::managed::Object::take(client));
-        // The new connection finds out which tables hide rows, or is set up for policies that were added.
+        // Row security was turned on after this connection was set up. A test connection either fails with an error
+        // that names the tables with hidden rows, or shows that new connections can work with the policies.
         if matches!(&error, CallError::Driver(error) if is_refused_by_row_security(error)) {
             self.pool.connect_anew().await?;
         }
         Err(error)
     }
 
-    /// Returns the tables that hide rows from a user of Overdue's database roles, each user with its own.
+    /// Returns, for each database user with one of Overdue's roles, the tables whose row security hides rows from that
+    /// user.
     pub async fn hidden_rows(&self) -> Result<Vec<HiddenRows>, DatabaseError> {
         let mut connection = self.pool.get().await?;
         let hidden = row_security::hidden_from_all_users(&mut **connection).await;
@@ -184,7 +189,7 @@ impl Client {
         })
     }
 
-    /// Returns a connection that does not belong to the pool any longer, for exclusive use.
+    /// Removes a connection from the pool and returns it, for exclusive use.
     pub async fn take(&self) -> Result<ClientWrapper, DatabaseError> {
         self.pool.take().await
     }
@@ -205,6 +210,7 @@ impl Client {
 fn is_connection_error(error: &Error) -> bool {
     match error.code() {
         None => !is_conversion_error(error),
+        // A statement timeout has a code that `means_busy` includes, but leaves the connection intact.
         Some(&SqlState::QUERY_CANCELED) => false,
         Some(code) => means_busy(code.code()) || is_refused_by_row_security(error),
     }

@@ -7,7 +7,9 @@ use time::OffsetDateTime;
 /// difference between two machines' clocks.
 #[derive(Debug, Clone, Copy)]
 pub struct ServerTime {
+    /// Time that the server has reported.
     read: OffsetDateTime,
+    /// Moment on this machine at which `read` was received.
     at: Instant,
 }
 

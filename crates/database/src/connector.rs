@@ -1,4 +1,6 @@
-//! Connection attempts for both drivers: the same servers, in the same ways and in the same order.
+//! Opens connections for both drivers. The URL is turned into a list of attempts: one per host, or two if `sslmode`
+//! allows both TLS and plain text. `Connector::connect` tries them in turn, each through a `Driver`, which calls
+//! `set_up` on its new connection. The pools later call `check_again` before they reuse a connection.
 
 use std::collections::HashMap;
 use std::sync::{Arc, LazyLock, Mutex, PoisonError};
@@ -22,7 +24,8 @@ use crate::url::{Binding, DatabaseUrl, SslMode};
 /// `target_session_attrs`.
 const READ_ONLY: &str = "current_setting('transaction_read_only')";
 
-/// Expression that is `on` on a standby, for sessions that are read-only by their own settings.
+/// Expression that is `on` only on a standby. Sessions of `Purpose::Replica` use it, because they make themselves
+/// read-only, so that `READ_ONLY` would be `on` on any server.
 const IN_RECOVERY: &str = "case when pg_is_in_recovery() then 'on' else 'off' end";
 
 /// Opens connections: holds their parameters, and the attempts for every host.
@@ -34,11 +37,11 @@ pub(crate) struct Connector {
     pub(crate) certificates: Certificates,
     pub(crate) binding: Binding,
     pub(crate) target: Target,
-    /// First statements on a connection: they set the session's settings and end with the query `state`. The settings
-    /// are not sent as start-up parameters, because PgBouncer would reject or drop them.
+    /// First statements on a connection: they set the session's settings and end with `state_query`. The settings are
+    /// not sent as start-up parameters, because PgBouncer would reject or drop them.
     greeting: String,
     /// Query that returns `on` if the server rejects writes, otherwise `off`, and the version of the policies.
-    state: String,
+    state_query: String,
     /// Attempts in the order in which they are made. They are replaced when the URL's file contains another login.
     attempts: Arc<Reloadable<Attempts>>,
     url: DatabaseUrl,
@@ -81,10 +84,10 @@ impl Connector {
                 let reason = "target_session_attrs requires a read-only server";
                 return Err(DatabaseError::BadUrl(reason.to_owned()));
             }
-            (own, theirs) => theirs.unwrap_or(own),
+            (of_purpose, of_url) => of_url.unwrap_or(of_purpose),
         };
         let read_only = if purpose == Purpose::Replica { IN_RECOVERY } else { READ_ONLY };
-        let state = format!("select {read_only}, {POLICY_VERSION}");
+        let state_query = format!("select {read_only}, {POLICY_VERSION}");
         Ok(Self {
             database: url.database.clone(),
             application_name: url.application_name.clone(),
@@ -92,8 +95,8 @@ impl Connector {
             certificates: Certificates::read(&url.ssl)?,
             binding: url.binding,
             target,
-            greeting: greeting(&session::settings(&url.settings, purpose, statement_timeout), &state),
-            state,
+            greeting: greeting(&session::settings(&url.settings, purpose, statement_timeout), &state_query),
+            state_query,
             attempts: Arc::new(Reloadable::new(attempts(url))),
             url: url.clone(),
             address: url.address(),
@@ -111,7 +114,8 @@ impl Connector {
         self.attempts.call(connect, Verdict::of_result, |tried| self.read_again(tried)).await
     }
 
-    /// Returns the attempts for the current content of the URL's file, or `None` if nothing has changed.
+    /// Returns the attempts for the current content of the URL's file and the password file. Returns `None` if they
+    /// equal `tried`, or if the TLS settings or the database have changed, because those are read only at the start.
     fn read_again(&self, tried: &Attempts) -> Option<Attempts> {
         let url = self.url.read_again().filter(|url| url.ssl == self.url.ssl && url.database == self.url.database)?;
         let read = attempts(&url);
@@ -134,8 +138,8 @@ impl Connector {
         &self,
         connection: &mut CheckedConnection<C>,
     ) -> RecycleResult<DatabaseError> {
-        let state = connection.texts(&self.state).await.map_err(|failure| RecycleError::message(failure.reason))?;
-        let (read_only, policies) = read_state(state);
+        let rows = connection.texts(&self.state_query).await.map_err(|failed| RecycleError::message(failed.reason))?;
+        let (read_only, policies) = read_state(rows);
         if !self.target.is(read_only) {
             return Err(RecycleError::message("the server has switched between read-write and read-only"));
         }
@@ -159,7 +163,8 @@ impl Connector {
             }
             match driver.open(attempt).await {
                 Ok(connection) => {
-                    // The index is that of the first way to the server, so that the next connection tries both again.
+                    // A fallback attempt is skipped unless the one before it was refused, so the next connection must
+                    // begin with that earlier attempt.
                     last().insert(server, index - usize::from(attempt.only_if_refused));
                     return Ok(connection);
                 }
@@ -190,8 +195,8 @@ fn read_state(mut answer: Vec<TextRow>) -> (bool, PolicyVersion) {
 }
 
 fn greeting(settings: &[(String, String)], state: &str) -> String {
-    // The last value of a setting wins. The transaction states its isolation level, because a standby rejects the
-    // default if that is serializable.
+    // If a setting occurs twice, the last value wins. The transaction names its isolation level, because the database's
+    // default may be `serializable`, which a standby rejects.
     let quoted = |text: &str| format!("'{}'", text.replace('\'', "''"));
     let set = |(name, value): &(String, String)| format!("set_config({}, {}, false)", quoted(name), quoted(value));
     let settings = settings.iter().map(set).collect::<Vec<_>>().join(", ");

@@ -2,8 +2,8 @@
 
 use sqlx::PgConnection;
 
-/// Schema version from which the encoding is not checked. A database in another encoding, such as EUC_CN, is accepted
-/// if it has this migration already. It works for IDs and texts of its encoding.
+/// Migration that only a database in UTF-8 may receive. A database in another encoding, such as EUC_CN, that has this
+/// migration already is not rejected, because it works as long as its IDs and texts fit its encoding.
 const NEEDS_UTF8: i64 = 8;
 
 /// Database whose encoding is not UTF-8.
@@ -15,7 +15,8 @@ pub struct OtherEncoding {
     pub new_database: String,
 }
 
-/// Returns the encoding of a database that is not UTF-8. `version` is its newest migration, or 0.
+/// Returns the encoding of a database that must be rejected because it is not UTF-8, or else `None`. `version` is the
+/// database's newest migration, or 0.
 pub(crate) async fn unfit_encoding(
     connection: &mut PgConnection,
     version: i64,

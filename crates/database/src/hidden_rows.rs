@@ -16,7 +16,8 @@ pub struct HiddenRows {
 const NAMED_MAX: usize = 3;
 
 impl HiddenRows {
-    /// Reads the rows of `row_security.sql`, which have user, table and repair, and are sorted by user.
+    /// Groups the result of `row_security.sql` by user. Its rows have user, table and repair, and are sorted by user.
+    /// Rows without a table are skipped, because they report no hidden rows.
     pub(crate) fn by_user(rows: &[Vec<Option<String>>]) -> Vec<Self> {
         let mut found: Vec<Self> = Vec::new();
         for row in rows {

@@ -29,7 +29,8 @@ impl Host {
     }
 }
 
-/// Combines host names and ports.
+/// Pairs each host name with its port. `ports` is a list separated by commas, with one port for all hosts or one per
+/// host; the default is 5432. The passwords are filled in later, by `url.rs`.
 pub(crate) fn hosts(named: &[String], ports: Option<&str>) -> Result<Vec<Host>, String> {
     if named.is_empty() {
         return Err("the host is missing".to_owned());

@@ -7,8 +7,8 @@ use secrecy::SecretString;
 
 use crate::host::{Host, HostName};
 
-/// Returns the password for this host, database and user from the file in the URL or `PGPASSFILE`, or else from
-/// `~/.pgpass` if that exists.
+/// Returns the password for this host, database and user from the password file. `named` is the file that the URL or
+/// `PGPASSFILE` names; the default is `~/.pgpass`, if that exists. `variable` reads an environment variable.
 pub(crate) fn password_for(
     named: Option<&str>,
     variable: &impl Fn(&str) -> Option<String>,
@@ -39,7 +39,8 @@ pub(crate) fn password_for(
     Ok(found.map(Into::into))
 }
 
-/// Returns the password of a line if its four fields match.
+/// Returns the password of a line `host:port:database:user:password` if its first four fields are `*` or equal
+/// `wanted`. A backslash escapes the next character, and colons after the fourth belong to the password.
 fn password_of_line(line: &str, wanted: [&str; 4]) -> Option<String> {
     if line.starts_with('#') {
         return None;
@@ -47,11 +48,11 @@ fn password_of_line(line: &str, wanted: [&str; 4]) -> Option<String> {
     let mut fields = vec![String::new()];
     let mut characters = line.chars();
     while let Some(character) = characters.next() {
-        let more = fields.len() <= wanted.len();
+        let before_password = fields.len() <= wanted.len();
         let last = fields.last_mut()?;
         match character {
             '\\' => last.extend(characters.next()),
-            ':' if more => fields.push(String::new()),
+            ':' if before_password => fields.push(String::new()),
             other => last.push(other),
         }
     }

@@ -84,6 +84,7 @@ pub fn answer_timeout(statement_timeout: Duration) -> Duration {
     statement_timeout + SILENCE
 }
 
+/// Panic message for an empty `SqlxConnection`, which cannot be observed before its drop.
 const HELD: &str = "a connection is held until it is dropped";
 
 impl SqlxPool {
@@ -106,8 +107,9 @@ impl SqlxPool {
 }
 
 impl SqlxConnection {
-    /// Returns true if the connection must go back to its pool after each use, because tables show it all rows only by
-    /// their policies, which the pool compares.
+    /// Returns true if the caller must return the connection to its pool after each use. Its session runs with
+    /// `row_security = on`, so a changed policy could hide rows without an error, and only the pool checks for such
+    /// changes.
     #[must_use]
     pub fn relies_on_policies(&self) -> bool {
         self.0.as_deref().is_some_and(CheckedConnection::relies_on_policies)
@@ -195,13 +197,14 @@ impl<M: Manager<Error = DatabaseError>> Bounded<M> {
         url: &DatabaseUrl,
         settings: &PoolSettings,
     ) -> Result<Self, DatabaseError> {
-        // The time limit applies to each attempt, and all attempts may be repeated with another login.
+        // `connect_timeout` applies to each attempt. The factor is 2 because `Connector::connect` repeats all attempts
+        // if the URL's file has a new login, and one more timeout is a margin.
         let all_attempts =
             connector.connect_timeout * u32::try_from(2 * connector.attempts().len() + 1).unwrap_or(u32::MAX);
         let pool = managed::Pool::builder(manager)
             .max_size(settings.connections_max)
-            // The connection that was used last is taken first: its data is still in the processor's caches, and
-            // superfluous connections become recognisable.
+            // The connection that was used last is taken first, because its data is still in the processor's caches,
+            // and so that surplus connections stay idle until `close_idle` closes them.
             .queue_mode(QueueMode::Lifo)
             .runtime(Runtime::Tokio1)
             .wait_timeout(Some(connector.connect_timeout))

@@ -1,11 +1,13 @@
 //! Protection against row security (`alter table … enable row level security`), which hides rows without an error: a
 //! table without a policy looks empty, so that Overdue would miss orders, or close one that is paid.
 //!
-//! Every session sets `row_security = off`. PostgreSQL then refuses each statement that row security would affect, also
-//! if it is switched on later. New connections look for such tables, so that the error can name them and the cure.
+//! Every session sets `row_security = off`. PostgreSQL then fails each statement that row security would affect, also
+//! if a table gets row security later. New connections search for such tables, so that the error can name them and the
+//! SQL that repairs them.
 //!
-//! Some sessions need `row_security = on`: if policies show this user all rows, or if triggers of the shop may write to
-//! tables with policies. Their pool compares the policies each time before it hands out the connection.
+//! A session needs `row_security = on` instead if the tables' policies show its user all rows, or if triggers of the
+//! shop may write to tables with policies. Such a session "relies on policies": a changed policy would hide rows
+//! silently, so its pool compares the `PolicyVersion` each time before it hands out the connection.
 
 use std::sync::LazyLock;
 
@@ -43,6 +45,8 @@ pub(crate) async fn admit(connection: &mut impl TextQuery) -> Result<bool, Attem
         let failure = AttemptFailure::new(false, hidden.to_string());
         return Err(AttemptFailure { hidden_rows: Some(hidden), ..failure });
     }
+    // No row is hidden, so any rows of the result stand for policies that show everything or for triggers of the shop.
+    // Statements would fail in both cases with `row_security = off`.
     if !users.is_empty() {
         connection.texts("set row_security = on").await?;
     }
@@ -58,14 +62,16 @@ pub(crate) async fn hidden_from_user(connection: &mut impl TextQuery) -> Result<
 
 /// Returns the tables that hide rows from any user of Overdue's processes.
 pub(crate) async fn hidden_from_all_users(connection: &mut impl TextQuery) -> Result<Vec<HiddenRows>, AttemptFailure> {
+    // `row_security.sql` reads this setting. It is no parameter, because `TextQuery` runs statements without
+    // parameters.
     connection.texts("set overdue.examines_all_users = on").await?;
     let users = connection.texts(&AFFECTED_USERS).await;
     connection.texts("reset overdue.examines_all_users").await?;
     Ok(HiddenRows::by_user(&users?))
 }
 
-/// Returns true if PostgreSQL has refused a statement that row security would affect. The message may be translated,
-/// so the name of the function in PostgreSQL decides.
+/// Returns true if PostgreSQL has refused a statement that row security would affect. The error's message may be
+/// translated, so the error is recognised by the function of PostgreSQL's source code that has raised it.
 #[must_use]
 pub fn is_refused_by_row_security(error: &tokio_postgres::Error) -> bool {
     error.as_db_error().and_then(tokio_postgres::error::DbError::routine) == Some("check_enable_rls")

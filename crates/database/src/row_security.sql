@@ -1,13 +1,14 @@
--- Returns the users for whom row security applies to tables that Overdue's statements read or write, with the columns user, table and
--- repair. There is a row per table that may hide rows from the user. Table and repair are null if policies show the user all rows, which
--- means that their expressions are the constant `true`. A row without a user stands for triggers of the shop, whose tables may have
--- policies.
+-- Finds the tables whose row security affects Overdue's statements. The columns are user, table and repair (an SQL statement). A row with
+-- all three is a table that may hide rows from the user. A row with only a user means that row security applies, but that its policies are
+-- the constant `true` and so hide nothing. A row of nulls means that the shop has triggers on these tables, which may write to other tables
+-- with policies.
 --
--- The program puts `with recursive named (name) as (…),` before this, with the names of the tables.
+-- `row_security.rs` puts `with recursive named (name) as (…),` before this text, with the names of Overdue's tables.
 tables as (
     select c.oid, c.relkind, c.relowner from named join pg_class c on c.oid = to_regclass(name)
 ),
--- Triggers run with the rights of the tables' owner.
+-- The roles to examine: the current user; with `overdue.examines_all_users`, every login that has one of Overdue's roles; and the owner of
+-- the tables, because Overdue's triggers run with that owner's rights.
 callers (id) as (
     select oid from pg_roles
     where rolname = current_user
@@ -15,7 +16,9 @@ callers (id) as (
            and exists (select from pg_roles r where starts_with(r.rolname, 'overdue_') and not r.rolcanlogin and pg_has_role(pg_roles.oid, r.oid, 'usage')))
     union select relowner from tables where oid = to_regclass('outbox')
 ),
--- A view reads its tables as its owner, unless it has the option `security_invoker`. r: select, w: update, a: insert, d: delete.
+-- Each relation that a caller reaches, directly or through views. `id` is the role whose rights apply, because a view reads its tables as
+-- its owner unless it has the option `security_invoker`. `commands` has the letters of `pg_policy`: r for select, w for update, a for
+-- insert, d for delete.
 used (relation, id, caller, commands) as (
     select t.oid, c.id, c.id, array_remove(array[
                case when has_any_column_privilege(c.id, t.oid, 'select') then 'r' end,
@@ -33,6 +36,8 @@ used (relation, id, caller, commands) as (
     join pg_rewrite r on r.ev_class = v.oid
     join pg_depend d on d.classid = 'pg_rewrite'::regclass and d.objid = r.oid and d.refclassid = 'pg_class'::regclass and d.refobjid <> v.oid
 ),
+-- The pairs of role and table to which row security applies. Superusers and roles with `bypassrls` are exempt, and so is the table's owner
+-- unless row security is forced.
 affected as (
     select u.id, c.oid, u.commands, pg_has_role(u.id, c.relowner, 'usage') as is_owner
     from used u
@@ -40,12 +45,16 @@ affected as (
     join pg_roles r on r.oid = u.id and not r.rolsuper and not r.rolbypassrls
     where u.commands <> '{}' and (c.relforcerowsecurity or not pg_has_role(u.id, c.relowner, 'usage'))
 ),
+-- The policies of these tables. `shows_all` means that the `using` expression passes every row, and `accepts_all` the same for `with
+-- check`. A missing expression passes no row in a permissive policy, and every row in a restrictive one.
 policies as (
     select polrelid, polpermissive, polcmd::text as command, polroles,
            coalesce(pg_get_expr(polqual, polrelid) = 'true', not polpermissive) as shows_all,
            coalesce(coalesce(pg_get_expr(polwithcheck, polrelid), pg_get_expr(polqual, polrelid)) = 'true', not polpermissive) as accepts_all
     from pg_policy where polrelid in (select oid from affected)
 ),
+-- A table hides rows if, for one of the role's commands, no permissive policy passes every row, or a restrictive policy does not. The role
+-- 0 in `polroles` is `public`.
 hidden as (
     select distinct a.id, a.oid, a.is_owner
     from affected a, unnest(a.commands) as c (command),

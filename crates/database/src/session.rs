@@ -11,7 +11,8 @@ pub enum Purpose {
     Relay,
     /// Creating and changing single orders, and queries over whole tables.
     Shop,
-    /// Creating and changing orders for HTTP clients. No connection waits for a lock; the request retries without one.
+    /// Creating and changing orders for HTTP clients. A statement waits only briefly for a lock, so that a locked order
+    /// does not occupy a connection; the request is retried instead.
     Clients,
     /// Reading orders from a read replica.
     Replica,
@@ -49,16 +50,16 @@ impl Purpose {
 
     /// Returns the settings of the session.
     ///
-    /// Loading and settling must find rows by their keys, whatever the planner's statistics say: in a flash sale they
-    /// are those of the quiet hour before, and a plan that reads a whole table, or all pending orders, for each batch
-    /// would never finish. A generic plan, which does not depend on the batch size, and nested loops over indexes as
-    /// the only join leave no other choice. They also save planning each batch again. A batch does not wait long for a
-    /// locked row, but continues without it.
+    /// `Settle` must find rows by their keys, whatever the planner's statistics suggest. In a flash sale the statistics
+    /// still describe the quiet hour before, and a plan that scans a table or all pending orders for each batch would
+    /// never catch up. The settings leave the planner only nested loops over indexes, in a generic plan, which also
+    /// saves planning each batch. The short `lock_timeout` (in milliseconds) lets a batch continue without a locked
+    /// row.
     ///
-    /// Rows of the outbox are also found by their keys, although the statistics of an empty table suggest reading all
-    /// of it.
+    /// `Relay` forbids table scans too, because the outbox is usually empty, so that its statistics suggest a scan even
+    /// during a backlog.
     ///
-    /// Queries of clients have one generic plan by key, because planning took as long as executing them.
+    /// `Clients` uses generic plans, because planning a query by key takes as long as executing it.
     fn settings(self) -> &'static [(&'static str, &'static str)] {
         match self {
             Self::Settle => &[
@@ -78,15 +79,17 @@ impl Purpose {
     }
 }
 
-/// Settings that the URL may override. PostgreSQL compiles plans that it considers expensive, which takes longer than
-/// Overdue's short statements. It considers every plan expensive that reads a whole table against
-/// [`Purpose::settings`].
+/// Settings that the URL may override. JIT compilation is off, because it takes longer than Overdue's short statements.
+/// PostgreSQL compiles plans with a high estimated cost, and the `enable_…` settings of [`Purpose::settings`] add a
+/// huge cost to every plan that cannot avoid a table scan.
 const DEFAULTS: [(&str, &str); 1] = [("jit", "off")];
 
 /// Settings that the statements depend on, whatever defaults a database or user has. A URL may contain them, but
-/// without effect. [`crate::row_security`] explains `row_security`. The SQL function `overdue_restores` takes a session
-/// without `check_function_bodies` and `row_security` for one that restores a backup. By `overdue.is_program`, the
-/// guard of the watch tells Overdue's sessions from the shop's.
+/// without effect.
+///
+/// [`crate::row_security`] explains `row_security`. `check_function_bodies` must be on, because the SQL function
+/// `overdue_restores` assumes that a session with both settings off is restoring a backup. `overdue.is_program` marks
+/// Overdue's own sessions, whose changes `overdue_watch_guard` refuses during a watch.
 const RELIED_ON: [(&str, &str); 5] = [
     ("default_transaction_isolation", "read committed"),
     ("standard_conforming_strings", "on"),
@@ -95,8 +98,8 @@ const RELIED_ON: [(&str, &str); 5] = [
     ("overdue.is_program", "on"),
 ];
 
-/// Settings by which the server detects a dead client. With its own defaults, it would keep locks, and the lead of the
-/// sweep, for hours.
+/// Settings by which the server detects a dead client within half a minute. With the server's defaults, a dead process
+/// would keep its locks for hours, including the one that makes it the leader of the sweep.
 const SERVER_KEEPALIVES: [(&str, &str); 3] =
     [("tcp_keepalives_idle", "15"), ("tcp_keepalives_interval", "5"), ("tcp_keepalives_count", "3")];
 
@@ -110,9 +113,10 @@ pub(crate) fn is_set_by_overdue(name: &str) -> bool {
     ours.into_iter().any(|ours| ours.eq_ignore_ascii_case(name))
 }
 
-/// Returns all settings of a session. The last value of each wins.
+/// Returns all settings of a session, in the order in which they are set: `DEFAULTS`, those from the URL, and Overdue's
+/// own. If a name occurs twice, the last value wins.
 pub(crate) fn settings(
-    users: &[(String, String)],
+    from_url: &[(String, String)],
     purpose: Purpose,
     statement_timeout: Duration,
 ) -> Vec<(String, String)> {
@@ -125,5 +129,5 @@ pub(crate) fn settings(
     ];
     let owned = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());
     let ours = fixed.iter().chain(&SERVER_KEEPALIVES).chain(&RELIED_ON).chain(purpose.settings());
-    DEFAULTS.iter().map(owned).chain(users.iter().cloned()).chain(ours.map(owned)).collect()
+    DEFAULTS.iter().map(owned).chain(from_url.iter().cloned()).chain(ours.map(owned)).collect()
 }

@@ -1,5 +1,5 @@
-//! Comparison of the sessions of both drivers, for `overdue doctor`: they must reach the same server as the same user,
-//! and see the same there.
+//! Comparison of the sessions of both drivers, for `overdue doctor`: they must reach the same server and database as
+//! the same user, with the same search path and TLS.
 
 use std::time::Duration;
 
@@ -69,6 +69,8 @@ async fn query(connection: &mut PgConnection) -> Result<SessionProperties, sqlx:
     Ok(properties(&[row.0, row.1, row.2, row.3, row.4, row.5, row.6, row.7]))
 }
 
+/// Converts the columns of `PROPERTIES_QUERY`. `Purpose::Settle` sets `plan_cache_mode`, so its value shows whether the
+/// session's settings have arrived.
 fn properties(fields: &[String]) -> SessionProperties {
     SessionProperties {
         facts: NAMES.into_iter().zip(fields.iter().cloned()).collect(),

@@ -7,8 +7,8 @@ pub fn means_busy(code: &str) -> bool {
     matches!(code, "25006" | "25P03" | "25P04") || matches!(code.get(..2), Some("08" | "40" | "53" | "57" | "58"))
 }
 
-/// Returns true if a login that fails with this SQLSTATE fails until a setting or a right is changed. Poolers report
-/// their own limits as internal errors (class XX).
+/// Returns true if a login that fails with this SQLSTATE keeps failing until a setting or a right is changed. Internal
+/// errors (class XX) count as temporary, because poolers use that class when they reach their own limits.
 pub(crate) fn is_lasting(code: &str) -> bool {
     !means_busy(code) && !code.starts_with("XX")
 }

@@ -1,4 +1,5 @@
-//! Connections of sqlx.
+//! Opens and checks the connections of `SqlxPool`. `connector.rs` chooses the server, and this file connects to it with
+//! sqlx.
 
 use std::io::ErrorKind;
 
@@ -23,13 +24,15 @@ use crate::url::Binding;
 /// Manager that opens connections and checks them before they are reused.
 pub(crate) struct SqlxManager {
     connector: Connector,
-    /// Manager that logs in if channel binding is required.
+    /// Manager of tokio-postgres, which logs in for sqlx if the URL has `channel_binding=require`
+    /// (`channel_binding.rs`).
     binding: Option<TokioManager>,
 }
 
 impl SqlxManager {
     pub(crate) fn new(connector: Connector) -> Result<Self, DatabaseError> {
-        // sqlx reads the certificates at each connection. Reading them here reports errors immediately.
+        // sqlx parses the certificates only when it connects. They are parsed here too, so that an invalid file is
+        // reported at the start.
         for verify in connector.attempts().iter().filter_map(|attempt| attempt.tls) {
             connector.certificates.client_config(verify)?;
         }
@@ -124,10 +127,12 @@ impl Manager for SqlxManager {
     }
 }
 
+/// Classifies an error of sqlx for `Connector`. `AttemptFailure` explains `refused` and `is_lasting`.
 fn attempt_failure(error: &sqlx::Error) -> AttemptFailure {
     let refused = match error {
         sqlx::Error::Tls(_) => true,
-        // Errors of rustls during the handshake, and of a server that closes the connection in it, have these kinds.
+        // sqlx reports a failed TLS handshake as an I/O error: `InvalidData` comes from rustls, and the other kinds
+        // from a server that closes the connection during the handshake.
         sqlx::Error::Io(io) => matches!(
             io.kind(),
             ErrorKind::InvalidData | ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset | ErrorKind::BrokenPipe

@@ -117,7 +117,8 @@ fn bad(path: &Path, reason: &str) -> DatabaseError {
     DatabaseError::BadCertificates { path: path.display().to_string(), reason: reason.to_owned() }
 }
 
-/// Verifier for all values of `sslmode`. The one of rustls always verifies signature and host name.
+/// Verifier of the server's certificate for all values of `sslmode`. The verifier of rustls alone always checks both
+/// the authority's signature and the host name, but `verify-ca` ignores the name, and weaker modes ignore both.
 #[derive(Debug)]
 struct ServerVerifier {
     verify: Verify,

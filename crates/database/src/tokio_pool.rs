@@ -139,9 +139,12 @@ where
     Ok(ClientWrapper::new(client, task))
 }
 
+/// Classifies an error of tokio-postgres for `Connector`. `AttemptFailure` explains `refused` and `is_lasting`. The
+/// driver does not expose the kinds of its own errors, so they are recognised by their texts.
 pub(crate) fn attempt_failure(error: &Error) -> AttemptFailure {
-    let by_rule = error.code() == Some(&SqlState::INVALID_AUTHORIZATION_SPECIFICATION);
-    // With TLS 1.3, a server may reject the client's certificate after the handshake.
+    let by_access_rule = error.code() == Some(&SqlState::INVALID_AUTHORIZATION_SPECIFICATION);
+    // With TLS 1.3, a server may reject the client's certificate after the handshake. rustls reports that alert as an
+    // I/O error of the kind `InvalidData`.
     let by_alert = error
         .source()
         .and_then(|source| source.downcast_ref::<std::io::Error>())
@@ -151,11 +154,11 @@ pub(crate) fn attempt_failure(error: &Error) -> AttemptFailure {
     let reason = error.as_db_error().map_or_else(|| causes(error), |refusal| refusal.message().to_owned());
     let is_lasting = match error.code() {
         Some(code) => is_lasting(code.code()),
-        // The driver itself refuses a login without a password, or over a channel to which it cannot be bound.
+        // The driver itself gives up if the password is missing, or if channel binding is required and unavailable.
         None if text.starts_with("invalid configuration") || text.starts_with("authentication error") => true,
         None => by_tls && !is_broken_connection(error),
     };
-    AttemptFailure::new(by_rule || by_tls, reason).lasting(is_lasting)
+    AttemptFailure::new(by_access_rule || by_tls, reason).lasting(is_lasting)
 }
 
 /// Returns true if the connection ended, as it does when a server or a proxy stops.

@@ -35,8 +35,8 @@ pub struct DatabaseUrl {
     file: Option<PathBuf>,
 }
 
-/// Value of `channel_binding`: with it, the login proves that nobody intercepts the connection, whatever certificate
-/// the server has.
+/// Value of `channel_binding`. Channel binding ties the login to the TLS connection, which proves that nobody
+/// intercepts the connection even if the server's certificate is not verified.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Binding {
     Disable,
@@ -164,8 +164,8 @@ impl DatabaseUrl {
         })
     }
 
-    /// Adds the file that contains the URL. The file is read again if no connection can be made, because the password
-    /// may have changed.
+    /// Notes the file from which the URL was read. `Connector` reads that file again if it cannot connect, because the
+    /// password may have changed.
     #[must_use]
     pub fn kept_in(self, file: Option<PathBuf>) -> Self {
         Self { file, ..self }

@@ -1,3 +1,6 @@
+//! Splits a database URL into its parts, and fills missing ones from the `PG…` variables. `url.rs` interprets the
+//! values.
+
 use percent_encoding::percent_decode_str;
 
 use crate::session::is_set_by_overdue;
@@ -43,8 +46,8 @@ impl UrlParts {
         if let Some(login) = login {
             let (user, password) =
                 login.split_once(':').map_or((login, None), |(user, password)| (user, Some(password)));
-            parts.user = filled(decoded(user, "user")?);
-            parts.password = password.map(|password| decoded(password, "password")).transpose()?.and_then(filled);
+            parts.user = non_empty(decoded(user, "user")?);
+            parts.password = password.map(|password| decoded(password, "password")).transpose()?.and_then(non_empty);
         }
         let mut ports = Vec::new();
         for host in hosts.split(',') {
@@ -55,10 +58,11 @@ impl UrlParts {
         if parts.hosts == [""] {
             parts.hosts.clear();
         }
-        parts.ports = filled(ports.join(","));
-        parts.database = filled(decoded(path, "database")?);
+        parts.ports = non_empty(ports.join(","));
+        parts.database = non_empty(decoded(path, "database")?);
         for pair in query.split('&').filter(|pair| !pair.is_empty()) {
-            // Names are not quoted if they may come from a password with an unescaped question mark.
+            // An @ in the query suggests that the "query" is the rest of a password with an unescaped question mark.
+            // Errors then leave out the parameter's name, so that they reveal no part of the password.
             let shown =
                 |name: &str| if query.contains('@') { "after the question mark".to_owned() } else { name.to_owned() };
             let (name, value) =
@@ -99,7 +103,7 @@ impl UrlParts {
             "target_session_attrs" => &mut self.target,
             _ => return Ok(false),
         };
-        *place = filled(value);
+        *place = non_empty(value);
         Ok(true)
     }
 
@@ -133,6 +137,8 @@ impl UrlParts {
     }
 }
 
+/// Decodes percent escapes. `part` names the part of the URL for errors, which never quote `text`, because it may be a
+/// password.
 fn decoded(text: &str, part: &str) -> Result<String, String> {
     let is_code = |code: &str| code.len() == 2 && code.bytes().all(|byte| byte.is_ascii_hexdigit()) && code != "00";
     if text.split('%').skip(1).any(|after| !after.get(..2).is_some_and(is_code)) {
@@ -142,7 +148,7 @@ fn decoded(text: &str, part: &str) -> Result<String, String> {
     text.map(|text| text.into_owned()).map_err(|_| format!("the {part} is not UTF-8"))
 }
 
-fn filled(text: String) -> Option<String> {
+fn non_empty(text: String) -> Option<String> {
     (!text.is_empty()).then_some(text)
 }
 

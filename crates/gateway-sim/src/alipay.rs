@@ -1,4 +1,5 @@
-//! Simulation of Alipay's gateway 1.0, as far as Overdue uses it. The application's key is that of the merchant.
+//! Simulation of Alipay's gateway 1.0, as far as Overdue uses it. Requests must be signed with the merchant's key of
+//! `keys.rs`, which Alipay calls the application's key. Mishaps are the faults that a test has planned for a call.
 
 use std::collections::BTreeMap;
 
@@ -24,21 +25,23 @@ pub(crate) async fn answer(state: &Shared, request: &SimRequest) -> Option<Reply
     if request.method != Method::POST {
         return Some(Reply::new(405, Vec::new()));
     }
-    let mut form = read(request.uri.query().unwrap_or_default());
-    form.extend(read(std::str::from_utf8(&request.body).unwrap_or_default()));
+    let mut form = parse_form(request.uri.query().unwrap_or_default());
+    form.extend(parse_form(std::str::from_utf8(&request.body).unwrap_or_default()));
     let method = form.get("method").cloned().unwrap_or_default();
     if let Err(sub_code) = check(state, &form) {
-        return Some(replied(state, &method, &refused("40002", sub_code), &[]));
+        return Some(reply(state, &method, &refused("40002", sub_code), &[]));
     }
     let content: Value = form.get("biz_content").and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
     let text = |name: &str| content[name].as_str().unwrap_or_default().to_owned();
     let trade_no = text("out_trade_no");
+    // The ledger passes the number of the call to this constructor, because mishaps are planned for the nth call of a
+    // kind.
     let call: fn(u32) -> Call = match method.as_str() {
         "alipay.trade.query" => Call::Query,
         "alipay.trade.close" => Call::Close,
         "alipay.trade.refund" => Call::Refund,
         "alipay.trade.fastpay.refund.query" => Call::RefundQuery,
-        _ => return Some(replied(state, &method, &refused("40001", "isv.invalid-method"), &[])),
+        _ => return Some(reply(state, &method, &refused("40001", "isv.invalid-method"), &[])),
     };
     let mut mishaps = state.ledger.called(&trade_no, call);
     mishaps.extend(state.knobs().outage.clone());
@@ -46,7 +49,7 @@ pub(crate) async fn answer(state: &Shared, request: &SimRequest) -> Option<Reply
         match mishap {
             Mishap::PayBefore => drop(state.ledger.pay(&trade_no)),
             Mishap::LoseRequest => return None,
-            Mishap::Error(_, code) => return Some(replied(state, &method, &refused("40004", code), &mishaps)),
+            Mishap::Error(_, code) => return Some(reply(state, &method, &refused("40004", code), &mishaps)),
             Mishap::Html(status) => return Some(Reply::new(*status, b"<html>Bad Gateway</html>".to_vec())),
             Mishap::Empty(status) => return Some(Reply::new(*status, Vec::new())),
             _ => {}
@@ -64,7 +67,7 @@ pub(crate) async fn answer(state: &Shared, request: &SimRequest) -> Option<Reply
     if mishaps.contains(&Mishap::LoseAnswer) {
         return None;
     }
-    Some(replied(state, &method, &node, &mishaps))
+    Some(reply(state, &method, &node, &mishaps))
 }
 
 fn query(state: &Shared, trade_no: &str, mishaps: &[Mishap]) -> Value {
@@ -105,7 +108,8 @@ fn close(state: &Shared, trade_no: &str, mishaps: &[Mishap]) -> Value {
     }
 }
 
-/// Refunds a trade. As at Alipay, only the response to the first request reports a moved amount.
+/// Refunds a trade. As at Alipay, `fund_change` is `Y` only for the first request with a refund number, and `N` for
+/// repeated ones.
 fn refund(state: &Shared, trade_no: &str, refund_no: &str, amount: &str, mishaps: &[Mishap]) -> Value {
     if mishaps.contains(&Mishap::NotEnough) {
         return refused("40004", "ACQ.SELLER_BALANCE_NOT_ENOUGH");
@@ -152,7 +156,8 @@ pub(crate) fn notification(state: &Shared, trade_no: &str, in_gbk: bool) -> (Hea
     put("app_id", application.unwrap_or_else(|| ALIPAY_APP_ID.to_owned()));
     put("charset", if in_gbk { "GBK" } else { "utf-8" }.to_owned());
     put("subject", "tea & cakes \u{8336}".to_owned());
-    // A parameter without a value, which only the signature of a notification in GBK covers.
+    // This parameter has no value. A notification in GBK includes it in the signed text, and one in UTF-8 does not, so
+    // that a receiver is tested with both forms.
     put("passback_params", String::new());
     put("out_trade_no", trade_no.to_owned());
     if let Some(trade) = trade {
@@ -165,7 +170,7 @@ pub(crate) fn notification(state: &Shared, trade_no: &str, in_gbk: bool) -> (Hea
             put("refund_fee", yuan(if is_whole { trade.amount_minor } else { trade.returned_minor }));
         }
     }
-    let signed_text = text(&form);
+    let signed_text = text_to_sign(&form);
     let written = |text: &str| if in_gbk { in_gbk_bytes(text) } else { text.as_bytes().to_vec() };
     let with_empty = form.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join("&");
     let signed = written(if in_gbk { &with_empty } else { &signed_text });
@@ -193,8 +198,8 @@ fn refused(code: &str, sub_code: &str) -> Value {
     json!({ "code": code, "msg": "Business Failed", "sub_code": sub_code, "sub_msg": "simulated" })
 }
 
-/// Returns a response with its signature, or with the defects that were planned.
-fn replied(state: &Shared, method: &str, node: &Value, mishaps: &[Mishap]) -> Reply {
+/// Wraps the content `node` in Alipay's envelope and signs it. Mishaps can make the signature wrong or leave it out.
+fn reply(state: &Shared, method: &str, node: &Value, mishaps: &[Mishap]) -> Reply {
     let node = node.to_string();
     let signer = if mishaps.contains(&Mishap::UnknownKey) { Signer::Unknown } else { Signer::PublicKey };
     let mut signed = node.clone();
@@ -211,6 +216,7 @@ fn replied(state: &Shared, method: &str, node: &Value, mishaps: &[Mishap]) -> Re
     Reply::new(200, body.into_bytes()).with("content-type", "text/html;charset=utf-8")
 }
 
+/// Checks the common parameters and the signature of a request. The error is Alipay's `sub_code`.
 fn check(state: &Shared, form: &Form) -> Result<(), &'static str> {
     let get = |name: &str| form.get(name).map_or("", String::as_str);
     if get("app_id") != ALIPAY_APP_ID {
@@ -225,20 +231,21 @@ fn check(state: &Shared, form: &Form) -> Result<(), &'static str> {
     }
     let mut unsigned = form.clone();
     let signature = unsigned.remove("sign").unwrap_or_default();
-    if is_signed_by(&state.merchant_public_key, text(&unsigned).as_bytes(), &signature) {
+    if is_signed_by(&state.merchant_public_key, text_to_sign(&unsigned).as_bytes(), &signature) {
         Ok(())
     } else {
         Err("isv.invalid-signature")
     }
 }
 
-/// Returns the signed text.
-fn text(form: &Form) -> String {
+/// Returns the text that a signature covers: `name=value` for each parameter with a value except `sign`, sorted by name
+/// and joined with `&`.
+fn text_to_sign(form: &Form) -> String {
     let signed = form.iter().filter(|(name, value)| !value.is_empty() && !matches!(name.as_str(), "sign"));
     signed.map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join("&")
 }
 
-fn read(query: &str) -> Form {
+fn parse_form(query: &str) -> Form {
     let decoded = |text: &str| percent_decode_str(&text.replace('+', " ")).decode_utf8_lossy().into_owned();
     let pair = |pair: &str| pair.split_once('=').map(|(name, value)| (decoded(name), decoded(value)));
     query.split('&').filter_map(pair).collect()

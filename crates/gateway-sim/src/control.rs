@@ -29,6 +29,7 @@ struct NewTrade {
     currency: String,
 }
 
+/// Handles a call of the table above. `path` has the segments after `/sim`.
 pub(crate) fn answer(state: &Shared, request: &SimRequest, path: &[&str]) -> Reply {
     let done = match (request.method.clone(), path) {
         (Method::POST, ["trades", trade_no]) => read::<NewTrade>(request).map(|new| {

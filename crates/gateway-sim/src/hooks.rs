@@ -16,7 +16,7 @@ use crate::message::{Reply, SimRequest};
 /// Maximum age of a delivery in seconds.
 const AGE_MAX_S: i64 = 300;
 
-/// Webhooks that the receiver was sent.
+/// `Hooks` is the receiver at `/hooks`. It verifies and counts deliveries, and passes each event on once.
 #[derive(Default)]
 pub(crate) struct Hooks {
     received: Mutex<Received>,
@@ -25,8 +25,9 @@ pub(crate) struct Hooks {
 #[derive(Default)]
 struct Received {
     counts: HookCounts,
+    /// Values of `webhook-id` that were accepted, by which repeated deliveries are recognised.
     ids: HashSet<String>,
-    /// Part of the shop that handles the events.
+    /// Channel to the last caller of `events`, which receives each new event.
     handler: Option<UnboundedSender<Value>>,
 }
 

@@ -1,5 +1,5 @@
-//! Keys of the simulated merchant and platform. They are part of the program and therefore public, so they protect
-//! nothing.
+//! Keys of the simulated merchant and of the platform, which is the payment gateway. They are part of the program and
+//! therefore public, so they protect nothing.
 //!
 //! The keys were made with `openssl genpkey -algorithm RSA`, and their certificates with `openssl ca`, valid from 2020
 //! to 2119.
@@ -135,6 +135,7 @@ impl Keys {
         Ok(serial.strip_prefix("00").unwrap_or(&serial).to_owned())
     }
 
+    /// Loads the key pair with which the platform signs as `signer`.
     pub(crate) fn sign_with(&self, signer: Signer) -> anyhow::Result<RsaKeyPair> {
         self.key_pair(signer.name())
     }

@@ -45,7 +45,7 @@ pub struct TradeEntry {
     pub amount_minor: i64,
     /// Currency of the amount.
     pub currency: String,
-    /// Application that the trade belongs to, if it is not the usual one.
+    /// App ID under which the trade was created. `None` means the simulator's default app ID.
     pub application: Option<String>,
     /// Number of the payment.
     pub transaction_id: Option<String>,
@@ -143,8 +143,8 @@ impl Ledger {
         true
     }
 
-    /// Returns a part of a payment by hand, as in the gateway's console for merchants. Returns true if so much was
-    /// left.
+    /// Refunds a part of a payment, as a merchant does by hand in the gateway's console. The result is false, and
+    /// nothing changes, unless the trade is paid and more than this amount is left.
     pub fn return_part(&self, trade_no: &str, amount_minor: i64) -> bool {
         let mut entries = self.entries();
         let trade = entries.trades.get_mut(trade_no).filter(|trade| trade.state == State::Paid);
@@ -155,7 +155,7 @@ impl Ledger {
         true
     }
 
-    /// Returns a whole payment by hand.
+    /// Refunds a whole payment, as a merchant does by hand in the gateway's console.
     pub fn return_whole(&self, trade_no: &str) {
         if let Some(trade) = self.entries().trades.get_mut(trade_no).filter(|trade| trade.state == State::Paid) {
             trade.state = State::Refunded;
@@ -191,7 +191,8 @@ impl Ledger {
         self.entries().refunds.clone()
     }
 
-    /// Counts a call, and returns the mishaps that are planned for it.
+    /// Counts a call about a trade, and returns the mishaps that are planned for it. `kind` is a variant of `Call`,
+    /// such as `Call::Query`, whose argument is the number of the call.
     pub(crate) fn called(&self, trade_no: &str, kind: fn(u32) -> Call) -> Vec<Mishap> {
         let mut entries = self.entries();
         let Some(trade) = entries.trades.get_mut(trade_no) else { return Vec::new() };

@@ -12,7 +12,7 @@ pub(crate) struct SimRequest {
     pub(crate) body: Vec<u8>,
 }
 
-/// Reply to a request. Functions return `None` instead to close the connection.
+/// Reply to a request. Handlers return `Option<Reply>`, where `None` closes the connection without a reply.
 #[derive(Clone)]
 pub(crate) struct Reply {
     pub(crate) status: StatusCode,

@@ -84,6 +84,7 @@ fn attempt(
         reply.headers.retain(|(name, _)| *name != "overdue-signature");
     }
     if mishaps.contains(&Mishap::BadSignature) {
+        // Changing the body after it was signed makes the signature wrong.
         reply.body.push(b' ');
     }
     Some(reply)
@@ -146,10 +147,10 @@ fn signed(request: &SimRequest, status: u16, body: &Value) -> Reply {
     reply
 }
 
-fn signature_headers(first: &str, body: &[u8]) -> [(&'static str, String); 3] {
+fn signature_headers(first_line: &str, body: &[u8]) -> [(&'static str, String); 3] {
     let timestamp = OffsetDateTime::now_utc().unix_timestamp().to_string();
     let nonce = uuid::Uuid::now_v7().simple().to_string();
-    let signature = BASE64.encode(hmac::sign(&key(), &message(first, &timestamp, &nonce, body)).as_ref());
+    let signature = BASE64.encode(hmac::sign(&key(), &message(first_line, &timestamp, &nonce, body)).as_ref());
     [("overdue-timestamp", timestamp), ("overdue-nonce", nonce), ("overdue-signature", signature)]
 }
 
@@ -159,8 +160,8 @@ fn is_signed(request: &SimRequest) -> bool {
     if OffsetDateTime::now_utc().unix_timestamp().abs_diff(signed_at) >= 300 {
         return false;
     }
-    let first = format!("{} {}", request.method, request.uri.path());
-    let message = message(&first, header("overdue-timestamp"), header("overdue-nonce"), &request.body);
+    let method_and_path = format!("{} {}", request.method, request.uri.path());
+    let message = message(&method_and_path, header("overdue-timestamp"), header("overdue-nonce"), &request.body);
     let signature = BASE64.decode(header("overdue-signature").as_bytes()).unwrap_or_default();
     header("overdue-key-id") == SERVICE_KEY.0 && hmac::verify(&key(), &message, &signature).is_ok()
 }
@@ -169,6 +170,8 @@ fn key() -> hmac::Key {
     hmac::Key::new(hmac::HMAC_SHA256, SERVICE_KEY.1.as_bytes())
 }
 
-fn message(first: &str, timestamp: &str, nonce: &str, body: &[u8]) -> Vec<u8> {
-    [first.as_bytes(), b"\n", timestamp.as_bytes(), b"\n", nonce.as_bytes(), b"\n", body, b"\n"].concat()
+/// Returns the bytes that are signed. `first_line` is `METHOD /path` for a request, the status and the request's nonce
+/// for a response, and `NOTIFICATION` for a notification.
+fn message(first_line: &str, timestamp: &str, nonce: &str, body: &[u8]) -> Vec<u8> {
+    [first_line.as_bytes(), b"\n", timestamp.as_bytes(), b"\n", nonce.as_bytes(), b"\n", body, b"\n"].concat()
 }

@@ -1,4 +1,4 @@
-//! State that all parts of the simulator share: ledger, keys, and the knobs for all calls.
+//! State that all parts of the simulator share: ledger, keys, and the settings (`Knobs`) that apply to every call.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -32,9 +32,9 @@ pub(crate) struct Shared {
     calls: AtomicU64,
     in_flight: AtomicU64,
     in_flight_max: AtomicU64,
-    /// Nonces of signed requests.
+    /// Nonces that signed requests have used, so that a replayed request is rejected.
     nonces: Mutex<HashSet<String>>,
-    /// Last reply to each kind of call, for replays.
+    /// Last reply to each kind of call, such as `query`, which `Mishap::Replay` sends again.
     last: Mutex<HashMap<&'static str, Reply>>,
 }
 
@@ -81,12 +81,12 @@ impl Shared {
         self.last.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns a key and its name in `Wechatpay-Serial`.
+    /// Returns the name of a key, as the header `Wechatpay-Serial` has it, and the key.
     pub(crate) fn signer(&self, signer: Signer) -> &(String, RsaKeyPair) {
         &self.signers[&signer]
     }
 
-    /// Counts a call, and delays it according to the knobs.
+    /// Counts a call for the statistics, waits for `Knobs::delay`, and then runs `answer`.
     pub(crate) async fn counted(&self, answer: impl Future<Output = Option<Reply>>) -> Option<Reply> {
         self.calls.fetch_add(1, Ordering::Relaxed);
         let in_flight = self.in_flight.fetch_add(1, Ordering::Relaxed) + 1;

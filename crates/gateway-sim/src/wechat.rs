@@ -45,15 +45,16 @@ pub(crate) async fn answer(state: &Shared, request: &SimRequest, path: &[&str]) 
             }
             attempt(state, trade_no, "close", Call::Close, |mishaps| close(state, trade_no, mishaps)).await
         }
+        // A combined payment pays several trades at once. Its calls get the mishaps planned for its first trade.
         (Method::GET, ["v3", "combine-transactions", "out-trade-no", combined]) => {
-            let first = state.ledger.parts_of(combined).into_keys().next().unwrap_or_default();
-            attempt(state, &first, "query combined", Call::Query, |mishaps| query_combined(state, combined, mishaps))
+            let trade = state.ledger.parts_of(combined).into_keys().next().unwrap_or_default();
+            attempt(state, &trade, "query combined", Call::Query, |mishaps| query_combined(state, combined, mishaps))
                 .await
         }
         (Method::POST, ["v3", "combine-transactions", "out-trade-no", combined, "close"]) => {
-            let first = state.ledger.parts_of(combined).into_keys().next().unwrap_or_default();
+            let trade = state.ledger.parts_of(combined).into_keys().next().unwrap_or_default();
             let close = |mishaps: &[Mishap]| close_combined(state, combined, &body, mishaps);
-            attempt(state, &first, "close combined", Call::Close, close).await
+            attempt(state, &trade, "close combined", Call::Close, close).await
         }
         (Method::POST, ["v3", "refund", "domestic", "refunds"]) => {
             let trade_no = state.ledger.trade_with(&text("transaction_id"));
@@ -78,7 +79,8 @@ enum Done {
     Error(u16, &'static str),
 }
 
-/// Handles a call, with the planned mishaps.
+/// Handles a call with the mishaps that are planned for it. `call` counts it in the ledger, `work` computes the regular
+/// result, and `kind` is the name under which the reply is kept for `Mishap::Replay`. `None` closes the connection.
 async fn attempt(
     state: &Shared,
     trade_no: &str,
@@ -192,8 +194,8 @@ fn close_combined(state: &Shared, combined: &str, body: &Value, mishaps: &[Misha
         return Done::Success(204, None);
     }
     let states: Vec<Option<State>> = parts.keys().map(|key| state.ledger.close(key)).collect();
-    let is_open = states.iter().all(|state| matches!(state, Some(State::NotPaid | State::Closed)));
-    if is_open { Done::Success(204, None) } else { Done::Error(400, "ORDERPAID") }
+    let none_is_paid = states.iter().all(|state| matches!(state, Some(State::NotPaid | State::Closed)));
+    if none_is_paid { Done::Success(204, None) } else { Done::Error(400, "ORDERPAID") }
 }
 
 fn close(state: &Shared, trade_no: &str, mishaps: &[Mishap]) -> Done {
@@ -203,7 +205,7 @@ fn close(state: &Shared, trade_no: &str, mishaps: &[Mishap]) -> Done {
     match state.ledger.close(trade_no) {
         None => Done::Error(404, "ORDERNOTEXIST"),
         Some(State::NotPaid | State::Closed) => Done::Success(204, None),
-        // WeChat Pay uses both spellings.
+        // WeChat Pay uses both spellings of this code. The trade number chooses one, so that tests meet both.
         Some(_) if trade_no.bytes().map(u64::from).sum::<u64>() % 2 == 0 => Done::Error(400, "ORDERPAID"),
         Some(_) => Done::Error(400, "ORDER_PAID"),
     }

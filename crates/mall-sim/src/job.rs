@@ -14,7 +14,7 @@ pub struct StoredOrder {
     pub state: OrderState,
     /// Payment deadline, in seconds since 1970.
     pub deadline_s: i64,
-    /// True if somebody else than the shop has changed the order.
+    /// True if `modify_time` is set. The simulated shop never sets it, so Overdue has changed the order.
     pub is_modified: bool,
 }
 

@@ -65,7 +65,7 @@ impl Mall {
         Ok(tables == 0)
     }
 
-    /// Creates the tables.
+    /// Creates the tables, and fills them with the members, stock and coupons that the shop has before its first order.
     pub async fn open(&self, opening: &Opening) -> Result<(), sqlx::Error> {
         let Opening { skus, pieces, coupons, last_id } = opening;
         let values = |rows: Vec<String>| rows.join(", ");
@@ -73,7 +73,8 @@ impl Mall {
         let stock = values((1..=*skus).map(|id| format!("({id}, {id}, 'sku-{id}', {pieces}, 0)")).collect());
         let coupons = MEMBERS.flat_map(|member| (0..*coupons).map(move |_| format!("({COUPON}, {member}, 0)")));
         let coupons = values(coupons.collect());
-        // The deleted order makes the IDs continue after its own.
+        // The last insert adds an order that is marked as deleted, so that `auto_increment` continues after `last_id`.
+        // `oms_order_setting` has the payment timeouts in minutes: 60 for flash sales, and 120 for other orders.
         let statements = format!(
             "{TABLES}
              insert into oms_order_setting values (1, 60, 120);

@@ -1,6 +1,6 @@
-//! The shop's own code, which creates, pays and cancels orders. Overdue closes the others. In `oms_order`, `status` is
-//! 0 for waiting, 1 for paid and 4 for cancelled or closed. `lock_stock` is reserved stock, `integration` is a member's
-//! points, and a coupon's `use_status` is 1 once it is used.
+//! The shop's own code, which creates, pays and cancels orders. Overdue closes those that stay unpaid. In `oms_order`,
+//! `status` is 0 for waiting, 1 for paid and 4 for cancelled or closed. `lock_stock` is reserved stock, `integration`
+//! is a member's points, and a coupon's `use_status` is 1 once it is used.
 
 use sqlx::MySqlConnection;
 use sqlx::mysql::MySqlArguments;
@@ -15,7 +15,7 @@ use crate::retry::repeated;
 pub struct NewOrder {
     /// Number that the shop gives the customer and the payment gateway.
     pub number: String,
-    /// Number of the customer, of whom many may be the same member.
+    /// Number of the simulated customer. Many customers share one member account, which this number selects.
     pub customer: u64,
     /// Amount in cents.
     pub amount_minor: i64,
@@ -153,7 +153,8 @@ async fn lock(shop: &mut MySqlConnection, id: u64) -> Result<Option<WaitingOrder
     Ok(Some(WaitingOrder { member, coupon, points: small(points), lines }))
 }
 
-/// Changes the status of one coupon of this kind. The shop does not store which one an order has used.
+/// Changes `use_status` from `from` to `to` for one of the member's coupons of this kind. Any such coupon will do,
+/// because the shop does not store which one an order has used.
 async fn change_coupon(
     shop: &mut MySqlConnection,
     member: u64,

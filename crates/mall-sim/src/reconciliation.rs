@@ -41,9 +41,9 @@ pub struct Reconciliation {
     pub reserved: i64,
     /// Pieces of paid orders.
     pub sold: i64,
-    /// Number of SKUs whose stock is not what the paid orders have left.
+    /// Number of SKUs whose stock is not the opening stock minus the sold pieces, or that still have reserved pieces.
     pub wrong_skus: i64,
-    /// Number of members whose points are not what their paid orders have left.
+    /// Number of members whose points are not their opening points minus those spent on paid orders.
     pub wrong_points: i64,
     /// Number of members with more or fewer used coupons than paid orders with one.
     pub wrong_coupons: i64,
@@ -57,7 +57,7 @@ const SOLD: &str = "select product_sku_id as sku, sum(product_quantity) as quant
 impl Mall {
     /// Counts the orders.
     pub async fn counts(&self) -> Result<Counts, sqlx::Error> {
-        // A customer's cancellation leaves `modify_time` as it is.
+        // Both kinds of ended orders have the status 4. Only a close by Overdue sets `modify_time`.
         let (waiting, paid, cancelled, closed) = sqlx::query_as(
             "select count(case when status = 0 then 1 end), count(case when status = 1 then 1 end),
                     count(case when status = 4 and modify_time is null then 1 end),
@@ -69,7 +69,8 @@ impl Mall {
         Ok(Counts { waiting, paid, cancelled, closed })
     }
 
-    /// Compares the tables.
+    /// Compares stock, points and coupons with the paid orders. No order may be waiting, because its reserved stock,
+    /// points and coupon would count as wrong.
     pub async fn reconcile(&self, opening: &Opening, timeouts: Timeouts) -> Result<Reconciliation, sqlx::Error> {
         let paid = sqlx::query_scalar("select order_sn from oms_order where status = 1").fetch_all(&self.pool).await?;
         let (earliest, latest): (Option<i64>, Option<i64>) = sqlx::query_as(

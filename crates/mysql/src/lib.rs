@@ -1,6 +1,6 @@
 //! Orders in a shop's own MySQL or MariaDB, closed by the SQL statements of a shop file, such as
-//! `examples/shops/mall.toml`. Begin with `file`, which reads it, and `orders`, which loads and closes orders. `search`
-//! finds waiting orders, `check` tests a file, and `start` writes a first one.
+//! `examples/shops/mall.toml`. Begin with `file`, which reads that file, and `orders`, which loads and closes orders.
+//! `search` finds waiting orders, `check` tests a file, and `start` drafts one for `overdue shop init`.
 
 mod check;
 mod connection;

@@ -126,7 +126,7 @@ impl Value {
         let bytes = |charset: &str, bytes: &[u8]| format!("{charset} x'{}'", HEXLOWER.encode(bytes));
         match self {
             Self::Null => "null".to_owned(),
-            // With parentheses, `a -:n` is no comment for a negative number.
+            // The parentheses keep `a -:n` from becoming `a --3`, which looks like the start of a comment.
             Self::Int(number) => format!("({number})"),
             Self::Unsigned(number) => number.to_string(),
             Self::Float(number) => format!("({number:e})"),
@@ -159,6 +159,7 @@ impl Value {
 
     /// Returns the time that a column of the shop stands for: seconds or milliseconds since 1970, or a time in UTC.
     pub(crate) fn instant(&self) -> Option<OffsetDateTime> {
+        // Numbers of up to eleven digits are seconds, and longer ones are milliseconds.
         const MILLISECONDS_FROM: i64 = 100_000_000_000;
         // Larger numbers are something else, such as 20261222100000.
         const MILLISECONDS_TO: i64 = 10_000_000_000_000;

@@ -5,7 +5,7 @@ use time::{Duration, OffsetDateTime};
 use crate::Deadline;
 
 /// Maximum difference between two clocks that may decide whether a deadline has passed. Synchronized clocks differ by
-/// much less, and a statement that waits for a lock must not make them differ.
+/// much less. The limit is generous because a statement may wait for a lock between the readings of the two clocks.
 const DIFFERENCE_MAX: Duration = Duration::minutes(5);
 
 /// The clocks of the database and of this process are too far apart. One of them is wrong, and it is unknown which.
@@ -32,8 +32,8 @@ pub fn compare_clocks(database: OffsetDateTime, process: OffsetDateTime) -> Resu
     agree.then_some(()).ok_or(ClocksDiffer { database, process })
 }
 
-/// Returns the times of the database that agree with this time of the process. A statement that gets them compares the
-/// clocks itself, at the moment at which it changes something.
+/// Returns the range in which the database's time agrees with this time of the process. Callers pass the range to an
+/// SQL statement, which then compares the clocks itself at the moment of its change.
 #[must_use]
 pub fn agreeing_times(process: OffsetDateTime) -> RangeInclusive<OffsetDateTime> {
     process.saturating_sub(DIFFERENCE_MAX)..=process.saturating_add(DIFFERENCE_MAX)

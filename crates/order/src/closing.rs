@@ -49,8 +49,8 @@ pub enum Step {
 pub enum Verdict {
     /// The trade was not paid and can never be paid, as the gateway confirms.
     Unpaid,
-    /// The gateway has no such trade, and enough evidence supports that. If the trade appears later nevertheless, a
-    /// later query finds it.
+    /// The gateway has no such trade, and that counts as proof: the shop never called the gateway, or the gateway has
+    /// reported it twice, `not_found_gap` apart. If the trade appears nevertheless, a later query finds it.
     Absent {
         /// Time until which the trade may still appear.
         payable_until: OffsetDateTime,
@@ -105,8 +105,8 @@ pub struct CloseRules {
     pub user_paying_wait: Duration,
     /// Minimum time between two responses "no such trade" before they count as proof.
     pub not_found_gap: Duration,
-    /// Time for which a gateway must deny a trade that it had confirmed before an operator must decide. Some of its
-    /// servers may not have the trade yet.
+    /// Time for which a gateway must report "no such trade" for a trade that it had confirmed, before the order is
+    /// parked for an operator. The delay allows for servers of the gateway that do not have the trade yet.
     pub denied_for: Duration,
     /// Time after its creation during which a trade that is missing at the gateway may still appear there.
     pub payable_for: Duration,
@@ -139,8 +139,9 @@ pub fn next_step(payment: &PaymentFacts, rules: &CloseRules, answer: &GatewayAns
                 at: now + rules.min_close_age.max(rules.user_paying_wait),
                 why: RetryReason::TooEarly,
             }),
-            // The time of the query counts, not that of this response, which may have come much later: the trade was
-            // unpaid then, and after `at` it cannot be paid.
+            // The gateway cannot close the trade, so it has to expire, at `at`. It is unpaid for good only if the query
+            // found it unpaid after that time. `now` proves nothing, because the customer may have paid since the
+            // query.
             CloseOutcome::Unsupported => {
                 let at = payable_until(payment, rules);
                 Step::Conclude(if *queried_at >= at {
@@ -170,7 +171,7 @@ fn after_query(
     match &trade.state {
         TradeState::Paid => paid(payment, trade),
         TradeState::Closed | TradeState::Revoked => Step::Conclude(Verdict::Unpaid),
-        TradeState::Refunded => misplaced(
+        TradeState::Refunded => uncredited(
             trade,
             ParkReason::RefundedAtGateway,
             "the trade was paid, and some or all of it was refunded, but not by Overdue".to_owned(),
@@ -205,7 +206,7 @@ fn paid(payment: &PaymentFacts, trade: &Trade) -> Step {
     }
     if trade.refunded_minor > 0 {
         let detail = format!("the trade was paid, and {} of it was refunded, but not by Overdue", trade.refunded_minor);
-        return misplaced(trade, ParkReason::RefundedAtGateway, detail);
+        return uncredited(trade, ParkReason::RefundedAtGateway, detail);
     }
     if payment.amount.currency.is_empty() {
         return mismatch(trade, format!("{amount} was paid for an order that was deleted"));
@@ -222,11 +223,11 @@ fn paid(payment: &PaymentFacts, trade: &Trade) -> Step {
 }
 
 fn mismatch(trade: &Trade, detail: String) -> Step {
-    misplaced(trade, ParkReason::PaymentMismatch, detail)
+    uncredited(trade, ParkReason::PaymentMismatch, detail)
 }
 
-/// Returns a verdict for an operator, with the money that was received.
-fn misplaced(trade: &Trade, reason: ParkReason, detail: String) -> Step {
+/// Returns a verdict for an operator about money that was received and cannot be credited to the order.
+fn uncredited(trade: &Trade, reason: ParkReason, detail: String) -> Step {
     Step::Conclude(Verdict::Person { reason, detail, money: Some(Box::new(trade.money())) })
 }
 

@@ -17,8 +17,8 @@ pub struct OrderFacts {
 }
 
 impl OrderFacts {
-    /// Returns the payments that may still bring in money. A pending order closes only when none is left; those of an
-    /// order that has ended are closed at their gateways.
+    /// Returns the payments that may still bring in money. A pending order closes only when none is left. If the order
+    /// has ended already, their trades still have to be closed at their gateways.
     pub fn payable(&self) -> impl Iterator<Item = &PaymentFacts> {
         let pending = self.status == OrderStatus::Pending;
         // A pending order with a payment in state `paid` contradicts itself, so its gateway is queried again.
@@ -116,7 +116,8 @@ fn paid<'a>(report: &GatewayReport<'a>) -> Option<(&'a PaymentFacts, &'a Receipt
     }
 }
 
-/// Returns the action that keeps an unpaid order open, or `None` if all of its payments are closed for good.
+/// Returns the action that keeps an unpaid order open, or `None` if all of its payments are closed for good. If the
+/// reports differ, parking comes first, then holding, then a retry.
 fn unsettled<'a>(reports: &[GatewayReport<'a>], pending: bool) -> Option<Decision<'a>> {
     let mut retry: Option<Retry> = None;
     let mut hold = None;
@@ -135,7 +136,8 @@ fn unsettled<'a>(reports: &[GatewayReport<'a>], pending: bool) -> Option<Decisio
             Verdict::Later { at, why } => Retry { at: Some(*at), counts: false, why: why.clone() },
             Verdict::Unclear(why) => Retry { at: None, counts: true, why: RetryReason::Unclear(why.clone()) },
         };
-        // The latest time wins if several payments keep the order open, and "no fixed time" wins over all.
+        // If several payments need a retry, the latest time wins, and the usual back-off (`at: None`) wins over any
+        // time.
         retry = match retry {
             Some(latest) if latest.at.is_none() || (next.at.is_some() && latest.at >= next.at) => Some(latest),
             _ => Some(next),

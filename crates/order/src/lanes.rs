@@ -13,6 +13,7 @@ use crate::{Lane, Shards};
 pub struct Lanes {
     /// Lanes of Overdue's own messages, shortest first.
     ours: Vec<Lane>,
+    /// Lanes for programs other than Overdue that publish timeouts, shortest first.
     foreign: Vec<Lane>,
     margin: Duration,
     shards: Shards,
@@ -89,7 +90,7 @@ impl Lanes {
     pub const FOREIGN: [&'static str; 10] = ["1s", "5s", "30s", "2m", "10m", "15m", "30m", "2h", "12h", "1d"];
 
     /// Default margin: the time by which a message may arrive early, to be held until it is due. A much longer one
-    /// would take a lot of memory, and RabbitMQ takes a message for lost that is not acknowledged within 30 minutes.
+    /// would take a lot of memory, and RabbitMQ takes a message back if it is not acknowledged within 30 minutes.
     pub const MARGIN: Duration = Duration::from_secs(10);
 
     /// Returns the lanes that every deployment has, and one lane per payment timeout.
@@ -184,9 +185,10 @@ fn sorted(lanes: impl IntoIterator<Item = Lane>) -> Vec<Lane> {
     lanes
 }
 
-/// Returns the minimum difference between a lane's TTL and the wait of a message in it. It lets a message that is
-/// published some time after its order was created still use the lane of its payment timeout, without being delayed by
-/// one that was published at once.
+/// Returns the minimum difference between a lane's TTL and the wait of a message in it: a tenth of the TTL, at most a
+/// second. A message is published a moment after its order was created, so less than the whole payment timeout remains.
+/// Because every message leaves this much before the TTL, it can still use the lane of that timeout, and no message
+/// ahead of it makes it late.
 fn spare_ms(lane: Lane) -> u64 {
     (lane.ttl_ms() / 10).min(1_000)
 }

@@ -130,7 +130,7 @@ pub struct Trade {
     pub combined: bool,
     /// Refunded part of the payment in the currency's smallest unit, as far as the gateway reports it.
     pub refunded_minor: i64,
-    /// Difference to the trade that was queried, such as the number of another merchant.
+    /// Description of how the response contradicts the query, for example by naming another merchant.
     pub discrepancy: Option<String>,
     /// Signed response of the gateway, byte for byte; empty if it is not needed as evidence.
     pub said: Vec<u8>,

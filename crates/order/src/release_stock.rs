@@ -1,4 +1,5 @@
-/// Part of an SQL statement that releases the reserved stock of orders: as sold if the order was paid, otherwise as
-/// available again. It follows a common table expression `settled` with the columns `id` and `status`, and ends with a
-/// comma. The worker's statements have the same text, so that an order service releases stock in the same way.
+/// Common table expressions (SQL) that release the reserved stock of orders: as sold if the order was paid, otherwise
+/// as available again. The caller puts an expression `settled` with the columns `id` and `status` before this text, and
+/// one more expression after it, because the text ends with a comma. The crate `shop` uses the constant.
+/// `close_orders.sql` and `record_payments.sql` of the crate `store` contain copies, which a test compares with it.
 pub const RELEASE_STOCK: &str = include_str!("release_stock.sql");

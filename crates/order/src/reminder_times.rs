@@ -15,21 +15,21 @@ pub enum BadReminderTimes {
     OutOfRange,
 }
 
-/// Limits, as the table `order_options` has them.
+/// Maximum number of times, and the longest time (ten years). The table `order_options` has the same limits.
 const TIMES_MAX: usize = 8;
 const SECONDS_MAX: i32 = 3653 * 24 * 3600;
 
 impl ReminderTimes {
-    /// Returns these times, each once.
+    /// Sorts the times, and removes duplicates.
     ///
     /// # Errors
     /// [`BadReminderTimes`] names the limit that they exceed.
     pub fn new(times: impl IntoIterator<Item = Duration>) -> Result<Self, BadReminderTimes> {
-        let whole = |time: Duration| {
+        let whole_seconds = |time: Duration| {
             let seconds = i32::try_from(time.as_secs()).ok().filter(|seconds| (1..=SECONDS_MAX).contains(seconds));
             seconds.filter(|_| time.subsec_nanos() == 0).ok_or(BadReminderTimes::OutOfRange)
         };
-        let mut seconds = times.into_iter().map(whole).collect::<Result<Vec<i32>, _>>()?;
+        let mut seconds = times.into_iter().map(whole_seconds).collect::<Result<Vec<i32>, _>>()?;
         seconds.sort_unstable();
         seconds.dedup();
         if seconds.len() > TIMES_MAX { Err(BadReminderTimes::TooMany) } else { Ok(Self(seconds)) }
@@ -41,7 +41,7 @@ impl ReminderTimes {
         &self.0
     }
 
-    /// Returns the time of the first reminder, which is the longest.
+    /// Returns how long before the deadline the first reminder comes, or `None` if there are no reminders.
     #[must_use]
     pub fn longest(&self) -> Option<Duration> {
         self.0.last().map(|seconds| Duration::from_secs(seconds.unsigned_abs().into()))

@@ -3,7 +3,7 @@ use std::fmt;
 /// Reason why an order or timer is handled again later. It appears in the message's history of attempts and in logs.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum RetryReason {
-    /// The gateway has no such trade, but the trade may still be on its way.
+    /// The gateway has no such trade, but the request that creates the trade may still be on its way to the gateway.
     NotFoundYet,
     /// The trade is too young to be closed at the gateway.
     TooEarly,

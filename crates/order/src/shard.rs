@@ -8,8 +8,8 @@ use std::num::NonZeroU16;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Shards(NonZeroU16);
 
-/// Number of one of the queues over which a lane or due queue is spread. The first shard adds nothing to names and
-/// routing keys, so programs that do not support shards use it.
+/// Index, from 0, of one of the queues over which a lane or due queue is spread. Shard 0 adds no suffix to queue names
+/// and routing keys, so a publisher that does not support shards always reaches shard 0.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Shard(u16);
 
@@ -22,7 +22,7 @@ impl Shards {
     /// One queue per lane: no spreading.
     pub const ONE: Self = Self(NonZeroU16::MIN);
 
-    /// Maximum number of shards. One node can lead many queues, so more would bring nothing.
+    /// Maximum number of shards. Shards only spread the load over the nodes of a cluster, so more would not help.
     pub const MAX: u16 = 64;
 
     /// Returns this number of shards.
@@ -45,8 +45,8 @@ impl Shards {
     }
 
     /// Returns the shard of an order or timer: the CRC-32 of its ID (as in zlib and gzip, so that every language has
-    /// it) modulo the number of shards. A publisher may use any other shard: it only decides which worker handles the
-    /// message, not the outcome.
+    /// it) modulo the number of shards. A publisher may choose any other shard, because the shard only decides which
+    /// worker handles the message, and not what happens to the order.
     #[must_use]
     pub fn of(self, id: &str) -> Shard {
         let mut hasher = crc32fast::Hasher::new();
@@ -59,7 +59,7 @@ impl Shard {
     /// First shard.
     pub const FIRST: Self = Self(0);
 
-    /// Returns the shard with this number, or the first shard if `text` is not a number.
+    /// Parses the word of a routing key that names the shard. Returns the first shard if `text` is not a number.
     #[must_use]
     pub fn named(text: &str) -> Self {
         Self(text.parse().unwrap_or(0))

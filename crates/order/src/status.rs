@@ -1,7 +1,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-/// Status of an order. Every status except `Pending` is final for Overdue.
+/// Status of an order. A timeout changes only orders that are `Pending`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum OrderStatus {
     /// The order waits for its payment; its stock is reserved.
@@ -19,6 +19,7 @@ pub enum OrderStatus {
 #[error("unknown order status {0:?}{advice}", advice = advice(.0))]
 pub struct BadStatus(String);
 
+/// Returns the end of the error message, which suggests the correct spelling, or an empty text if no status is similar.
 fn advice(text: &str) -> String {
     OrderStatus::like(text).map_or_else(String::new, |status| format!(": write {status:?}", status = status.as_str()))
 }

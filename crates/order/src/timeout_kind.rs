@@ -10,7 +10,7 @@ pub enum TimeoutKind {
     Payment,
     /// The next query to an order's payment gateway.
     Gateway,
-    /// The due time of a timer, whatever kind its owner gave it.
+    /// The due time of any timer. The kind in a timer's name, such as `receipt`, is unrelated to this enum.
     Timer,
 }
 
@@ -23,8 +23,8 @@ impl TimeoutKind {
     /// All kinds that this version supports.
     pub const ALL: [Self; 3] = [Self::Payment, Self::Gateway, Self::Timer];
 
-    /// Returns true if the worker holds messages of this kind until they are due, so that they may arrive early. Other
-    /// messages are handled on arrival.
+    /// Returns true if the worker keeps a message of this kind in memory until its due time, so that the message may
+    /// leave its lane early. Messages of other kinds are handled on arrival.
     #[must_use]
     pub fn is_held(self) -> bool {
         match self {

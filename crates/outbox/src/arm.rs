@@ -5,9 +5,9 @@ use tracing::Span;
 
 /// Arms the payment timeout of an order, so that Overdue closes the order if it is still unpaid at `deadline`.
 ///
-/// Call it with the connection of the transaction that creates the order or moves its deadline forward: the timeout
-/// then exists if and only if the order does. Its message is sent after the commit, so the worker always finds the
-/// order. The order may live in any table, because only its ID and deadline are stored.
+/// Call it with the connection of the transaction that creates the order or makes its deadline earlier: the timeout
+/// then exists if and only if that transaction commits. The message is sent after the commit, so the worker always
+/// finds the order. The order may live in any table, because only its ID and deadline are stored.
 ///
 /// # Errors
 /// Errors of the database. The transaction must be rolled back after one.

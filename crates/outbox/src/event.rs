@@ -1,3 +1,5 @@
+//! The event `order.paid`, for payments that the order service records without Overdue's worker.
+
 use order::{EventKind, OrderId};
 use sqlx::PgConnection;
 use time::OffsetDateTime;
@@ -48,6 +50,9 @@ async fn announce(
     gateway: Option<&str>,
 ) -> Result<(), sqlx::Error> {
     let traceparent = trace::onward(&Span::current(), &[]);
+    // `overdue_event` (`migrations/functions/events.sql`) builds the row. Its third argument is the ID of the event,
+    // `payment:ORDER:TRANSACTION`. A replaced merchant account is named `gateway@account`, and the event gets only the
+    // gateway.
     sqlx::query(
         "insert into outbox (order_id, due_at, traceparent, event, event_id, data)
          select e.* from overdue_event($1, $2, concat_ws(':', 'payment', $2::text, $3::text), $4, $5, $6, $7,

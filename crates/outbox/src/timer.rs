@@ -1,3 +1,6 @@
+//! Functions that arm, cancel and read timers. They change the table `timers`, whose trigger writes the timeout into
+//! the outbox (`migrations/functions/timers.sql`).
+
 use std::time::Duration;
 
 use order::{Deadline, TimerId, TimerState, check_timer_due};
@@ -87,7 +90,8 @@ pub async fn arm_timer(
 ) -> Result<i64, sqlx::Error> {
     let (at, after_s) = match due {
         TimerDue::At(deadline) => {
-            // The driver panics on instants that have no representation in UTC, at the edges of the calendar.
+            // The range is checked here and not only in the database, because sqlx panics on a time at the very edge of
+            // the calendar, which cannot be converted to UTC.
             let refused = |error: order::BadTimerDue| sqlx::Error::Encode(error.into());
             check_timer_due(deadline).map_err(refused)?;
             (Some(deadline.instant()), None)
@@ -95,6 +99,7 @@ pub async fn arm_timer(
         TimerDue::After(wait) => (None, Some(wait.as_secs_f64())),
     };
     let traceparent = trace::onward(&Span::current(), &[]);
+    // The trigger that writes the timeout reads the trace context from the setting `overdue.traceparent`.
     sqlx::query_scalar(
         "with traced as (select set_config('overdue.traceparent', coalesce($6, ''), true))
          select overdue_arm($1, $2, coalesce($3, clock_timestamp() + $4 * interval '1 second'), $5::json) from traced",

@@ -94,7 +94,8 @@ pub(crate) enum Command {
 }
 
 impl Command {
-    /// Returns true if the command connects to servers, and not at most to a process on this machine.
+    /// Returns true if the command connects to servers, so that `main` must install the certificate authorities.
+    /// `healthcheck` does not count, because it only calls a local process, without TLS.
     pub(crate) fn uses_servers(&self) -> bool {
         !matches!(
             self,

@@ -1,4 +1,6 @@
-//! Protection of the original's orders: a copy of a database, as for tests, must not call the services of the original.
+//! Protection against a copy of a production database, as is made for tests. A process on the copy must not call the
+//! order service or the webhook endpoints of production, because it would close real orders and send events about them.
+//! Each service is therefore registered with the identity of the database, and a copy has another identity.
 
 use database::Client;
 use store::ServiceKind;

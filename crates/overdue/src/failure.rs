@@ -11,7 +11,8 @@ use store::{StoreError, WATCHING};
 
 use crate::output::{print_error, run_within};
 
-/// Maximum time for writing the error message, because nobody may be reading standard error.
+/// Maximum time for writing the error message. The write blocks if standard error is a full pipe, and the process must
+/// still exit.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Error of a command, with its exit code.
@@ -71,7 +72,7 @@ impl Failure {
         Self { is_outage: true, ..Self::new(Kind::Unreachable, message) }
     }
 
-    /// Creates the failure of a process that is to stop before it has started.
+    /// Creates the failure of a process that received a signal to stop while it was still starting.
     pub(crate) fn stopped() -> Self {
         Self::new(Kind::Unfinished, "stopped before the start")
     }
@@ -91,7 +92,7 @@ impl Failure {
         self.is_outage
     }
 
-    /// Returns true if the process was to stop before its work was finished.
+    /// Returns true if a request to stop has interrupted the work.
     pub(crate) fn is_stop(&self) -> bool {
         self.kind == Kind::Unfinished
     }
@@ -177,7 +178,8 @@ impl From<SqlError> for Failure {
         let Some(refusal) = error.as_database_error() else {
             return Self { is_outage, ..Self::new(Kind::Unreachable, format!("database: {error}")) };
         };
-        // sqlx would add the line of PostgreSQL's source code that raised the error.
+        // Only the message is used, because sqlx's own text adds the line of PostgreSQL's source code that raised the
+        // error.
         let message = refusal.message();
         let advice = "docs/database-roles.sql lists the rights that each role needs";
         // 42501 is a missing right. Overdue's SQL functions raise the others, with a message for users: an invalid

@@ -45,6 +45,8 @@ pub(crate) fn gateways(settings: &GatewaySettings) -> Result<Gateways, Failure> 
 /// Returns the gateways that have settings, for a process in this mode.
 pub(crate) fn gateways_in(mode: Mode, settings: &GatewaySettings) -> Result<Gateways, Failure> {
     let environment = Environment::system(settings.calls.gateway_call_timeout.0).map_err(Failure::settings)?;
+    // `present` are the merchant accounts in use. `previous` are accounts that they have replaced, which are still
+    // queried about their own open trades.
     let present: HashMap<_, _> = accounts(&settings.accounts, &environment)?.into_iter().collect();
     let previous = accounts(&settings.previous.0, &environment)
         .map_err(|failure| Failure::settings(with_previous_names(&failure.to_string())))?;
@@ -61,7 +63,8 @@ pub(crate) fn gateways_in(mode: Mode, settings: &GatewaySettings) -> Result<Gate
     Ok(Gateways::with_previous(present, previous, calls))
 }
 
-/// Returns a client for each account that has settings, with the name of its gateway.
+/// Returns a client for each account that has settings, with the name of its gateway. Each client is wrapped in a
+/// `RenewedGateway`, which builds it again when its key files change.
 fn accounts(settings: &AccountSettings, environment: &Environment) -> Result<Vec<NamedGateway>, Failure> {
     let mut accounts = Vec::new();
     for (name, build) in GATEWAYS {
@@ -73,8 +76,9 @@ fn accounts(settings: &AccountSettings, environment: &Environment) -> Result<Vec
     Ok(accounts)
 }
 
-/// Registers the gateways of this process, and fails if other processes have registered them with other settings. A
-/// process that settles any order (`takes_any_order`) must also be able to query the default gateway.
+/// Registers the gateways of this process, and fails if other processes have registered them with other settings.
+/// `takes_any_order` is true for a worker or sweep. These roles cannot choose their orders, so they must also have the
+/// settings of the default gateway.
 pub(crate) async fn agree(
     gateways: &Gateways,
     settings: &GatewaySettings,
@@ -185,7 +189,7 @@ fn alipay(settings: &AlipaySettings, environment: &Environment) -> Result<Option
     client.map(Some).map_err(|error| Failure::settings(format!("{files}: {error}")))
 }
 
-/// Returns true if a setting, or each part of a list, is blank.
+/// Returns true if a setting has only white space and commas. U+FF0C is the full-width comma of Chinese keyboards.
 fn is_blank(text: &str) -> bool {
     text.split([',', '\u{ff0c}']).all(|part| part.trim().is_empty())
 }
@@ -224,7 +228,8 @@ pub(crate) fn signed_http_settings(settings: &HttpGatewaySettings) -> Result<Opt
         key_id: settings.http_gateway_key_id.clone(),
         secret,
         old_secret: settings.old_secret()?,
-        // A service that needs a minimum age rejects an early close with `too early`.
+        // Overdue does not wait before it closes a new trade, because a service that needs such a wait responds `too
+        // early`, and the close is retried.
         min_close_age: Duration::ZERO,
     }))
 }

@@ -30,8 +30,9 @@ const MODULES: [(&str, &str); 9] = [
 
 /// Returns the filter, and the parts of the text that are ignored because they are invalid.
 ///
-/// A word that is no level is taken for the name of a module. If the text has no level at all, such words are ignored,
-/// because a filter for one module alone would silence all others.
+/// A bare word that is not a level, such as `rustls`, may be a module or a mistyped level. It counts as a module only
+/// if the text also has a level or the word begins with `overdue`. Otherwise it is ignored, because a filter for one
+/// module alone would silence all others.
 pub(crate) fn log_filter(text: &str) -> (EnvFilter, Vec<String>) {
     let (mut directives, mut words, mut ignored) = (Vec::new(), Vec::new(), Vec::new());
     let mut has_level = false;
@@ -65,7 +66,7 @@ pub(crate) fn log_filter(text: &str) -> (EnvFilter, Vec<String>) {
 
 /// Replaces an alias at the beginning of a directive with the name of its module.
 fn with_present_names(directive: &str) -> String {
-    MODULES.iter().fold(directive.to_owned(), |directive, (second, name)| match directive.strip_prefix(second) {
+    MODULES.iter().fold(directive.to_owned(), |directive, (alias, name)| match directive.strip_prefix(alias) {
         Some(rest) if rest.is_empty() || rest.starts_with([':', '[', '=']) => format!("{name}{rest}"),
         _ => directive,
     })

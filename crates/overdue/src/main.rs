@@ -37,7 +37,8 @@ async fn execute() -> Result<(), Failure> {
     }
     // rustls needs the process to choose a provider before the first TLS connection.
     let _ = rustls::crypto::ring::default_provider().install_default();
-    // Clients must know the authorities when they are created, and telemetry creates the first one.
+    // The company's certificate authorities are installed before telemetry, because an HTTP client reads them when it
+    // is created, and telemetry creates the first client. `ignored` has a reason for each unusable certificate.
     let ignored = if cli.command.uses_servers() { cli.authorities.install()? } else { Vec::new() };
     let telemetry = telemetry::init(&cli.log, matches!(cli.command, Command::Demo(_)))?;
     for flag in exposed_flags {

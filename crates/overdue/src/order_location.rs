@@ -22,7 +22,8 @@ pub(crate) enum OrderLocation {
     Database,
     /// A service of the shop.
     ShopService(Arc<ShopService>),
-    /// A database of the shop, with the service that records payments if its file names one.
+    /// A MySQL or MariaDB database of the shop. The second part is the shop's service that records payments, if the
+    /// shop file names one.
     ShopTables(Arc<ShopDatabase>, Option<Arc<ShopService>>),
 }
 
@@ -70,8 +71,10 @@ impl OrderLocation {
         }
     }
 
-    /// Fails if other processes of the deployment use another location. `settles` is true if this process settles
-    /// orders; the first such process registers its location.
+    /// Checks the location when a process starts, and logs it. Fails if other processes of the deployment use another
+    /// location, or if this database is a copy of one that uses the same shop. `settles` is true if this process
+    /// settles orders; the first such process registers its location, and each warns of held orders in Overdue's
+    /// database.
     pub(crate) async fn agree(&self, client: &Client, settles: bool) -> Result<(), Failure> {
         if settles && let Err(error) = store::set_function_search_paths(client).await {
             tracing::warn!(%error, "functions in the database cannot find their tables: run `overdue migrate`");
@@ -112,7 +115,8 @@ impl OrderLocation {
         }
     }
 
-    /// Returns the place of the orders for messages, or `None` if they are in Overdue's database.
+    /// Returns a description for error messages, such as "the shop's service at HOST", or `None` if the orders are in
+    /// Overdue's database.
     pub(crate) fn shop(&self) -> Option<String> {
         self.shop_address().map(|(place, address)| format!("{place} at {address}"))
     }
@@ -126,7 +130,8 @@ impl OrderLocation {
     }
 }
 
-/// Returns the client for a service of the shop. It reads its settings again when the secret may have changed.
+/// Returns the client for a service of the shop, or `None` if `read` finds no settings for one. The client calls `read`
+/// again when its secret may have changed, so that a new secret needs no restart.
 fn shop_service(
     settings: &ShopSettings,
     read: impl Fn(&ShopSettings) -> Result<Option<ShopServiceSettings>, Failure> + Send + Sync + 'static,
@@ -139,7 +144,7 @@ fn shop_service(
     Ok(Some(Arc::new(service.rereading(reread))))
 }
 
-/// Fails if late payments cannot be treated like this where the orders are.
+/// Fails if late payments are to be accepted although the orders are in the shop's MySQL tables.
 pub(crate) fn check_late_payments(location: &store::OrderLocation, treatment: LatePayments) -> Result<(), Failure> {
     match (location, treatment) {
         (store::OrderLocation::ShopTables(_), LatePayments::Accept) => Err(Failure::settings(

@@ -13,7 +13,7 @@ use crate::failure::{Failure, Kind};
 pub(crate) enum Ownership {
     /// Database that this process uses.
     Ours,
-    /// None, or a database that does not exist.
+    /// The virtual host has no mark, or the mark names a database or schema that was deleted.
     Free,
     /// Another deployment, which the text describes.
     Foreign(String),
@@ -21,14 +21,16 @@ pub(crate) enum Ownership {
     Unknown(String),
 }
 
-/// Reads the mark, and returns the owner that it names.
+/// Returns the owner that the mark names. The mark cannot be read directly: `broker::compare_owner` only tests whether
+/// it matches given identities. A `TablePlace` is such an identity: a server, a database and a schema.
 pub(crate) async fn ownership(client: &Client, broker: &Broker) -> Result<Ownership, Failure> {
     let places = store::table_places(client).await?;
     let Some(ours) = places.first() else {
         return Ok(Ownership::Unknown("PostgreSQL does not report its system identifier".to_owned()));
     };
     let owners = match broker::compare_owner(broker, &[place(ours)]).await {
-        // The mark may belong to another database or schema of the same server.
+        // The mark names this server, but another database or schema. It is compared with all others on the server, to
+        // find out whether its owner still exists.
         Ok(Some(own)) if matches!(own[..], [VhostOwner::OtherDatabase | VhostOwner::OtherSchema]) => {
             broker::compare_owner(broker, &places.iter().map(place).collect::<Vec<_>>()).await
         }
@@ -57,8 +59,9 @@ pub(crate) async fn mark(client: &Client, broker: &Broker, topology: &Topology) 
     }
 }
 
-/// Returns true if the due queues have consumers while no worker of this database runs. They may belong to the
-/// deployment of which this database is a copy: a snapshot of a server has the same identifier, and so the same mark.
+/// Returns true if the due queues have consumers while no worker of this database runs. This database may then be a
+/// copy, and the consumers may be the workers of the original. The mark cannot show this, because a snapshot of a whole
+/// server has the same identity as the original.
 pub(crate) async fn others_consume(client: &Client, broker: &Broker, topology: &Topology) -> bool {
     let consumers = broker::due_consumers(topology, broker).await.unwrap_or(0);
     let has_no_worker = |processes: Vec<ProcessRow>| !processes.iter().any(|process| process.serves("worker"));
@@ -73,8 +76,8 @@ pub(crate) const OTHERS_CONSUME: &str = "the due queues of this virtual host hav
 /// has the result of comparing the mark with each.
 fn judge(places: &[TablePlace], owners: &[VhostOwner]) -> Ownership {
     let found = places.iter().zip(owners).find_map(|(place, owner)| match owner {
-        // Schemas of other databases cannot be read, so the database alone decides.
         VhostOwner::Same => Some(place),
+        // Schema 0 stands for another database, whose schemas cannot be listed. The mark names that database.
         VhostOwner::OtherSchema if place.schema == 0 => Some(place),
         _ => None,
     });

@@ -16,6 +16,7 @@ use text::{ReloadOptions, Reloadable, Verdict};
 
 type Gateway = Arc<dyn PaymentGateway>;
 
+/// Wrapper around the client of a gateway. `files` are its key files, and `build` creates a new client from them.
 pub(crate) struct RenewedGateway {
     files: Vec<PathBuf>,
     keys: Reloadable<Keys>,

@@ -1,4 +1,6 @@
-//! Connections to PostgreSQL and RabbitMQ, made from the settings.
+//! Connections to PostgreSQL and RabbitMQ, made from the settings. PostgreSQL has two drivers here: a "connection" or
+//! "pool" belongs to sqlx, and a "client" is a pool of tokio-postgres. Functions named `migrated_…` also check the
+//! schema.
 
 use broker::Broker;
 use database::{Client, Purpose, SqlxConnection, SqlxPool};
@@ -46,8 +48,9 @@ async fn check_schema(settings: &DatabaseSettings, connection: &mut SqlxConnecti
     Ok(())
 }
 
-/// Connects with tokio-postgres first, because it is stricter: sqlx also trusts the system's certificate authorities if
-/// others are named.
+/// Tests the server with tokio-postgres before sqlx connects, because sqlx checks certificates less strictly: it trusts
+/// the system's authorities even if the URL names others. The test needs two connections, whose sessions it compares to
+/// detect a pooler such as PgBouncer.
 async fn probe(settings: &DatabaseSettings) -> Result<(), Failure> {
     Ok(client(settings, 2, Purpose::Shop)?.probe_sessions().await?)
 }

@@ -1,4 +1,6 @@
-//! Logs and traces.
+//! Sets up logs and traces. Log lines pass through a bounded queue to a thread that writes them to standard error, so
+//! that logging never blocks; if the queue is full, lines are dropped. Lines are counted on both sides of the queue, so
+//! that the program can wait for the last ones before it exits.
 
 use std::io::{self, IsTerminal, Stderr, Write, stderr};
 use std::sync::OnceLock;
@@ -21,10 +23,12 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 /// Guard of the thread that writes the log: the thread ends when the guard is dropped.
 static WRITER: OnceLock<WorkerGuard> = OnceLock::new();
 
-/// Numbers of log lines that were dropped, queued and written. `write_last_lines` compares them.
+/// Number of log lines that were dropped because the queue was full.
 static DROPPED: OnceLock<ErrorCounter> = OnceLock::new();
 
+/// Number of log lines that were handed to the queue, including the dropped ones.
 static LOGGED: AtomicU64 = AtomicU64::new(0);
+/// Number of log lines that have left the queue for standard error.
 static WRITTEN: AtomicU64 = AtomicU64::new(0);
 
 /// Queue to the thread that writes the log. Counts the lines that enter it.
@@ -102,8 +106,9 @@ pub(crate) fn init(settings: &LogSettings, quiet: bool) -> Result<Telemetry, Fai
     let allowed: Vec<&str> =
         directives.split(',').filter(|directive| !directive.trim_start().starts_with("lapin")).collect();
     let (filter, ignored) = log_filter(&allowed.join(","));
-    // lapin logs whole messages with their bodies at WARN, and errors that it also returns to the caller at ERROR. sqlx
-    // logs statements. The spans of traces are no log lines.
+    // lapin is turned off, because it logs whole messages with their bodies at WARN, and at ERROR errors that it also
+    // returns to the caller. sqlx logs statements below WARN. The target `overdue::trace` has the spans of traces,
+    // which are exported and not logged.
     let quiet_libraries = ["lapin=off", "sqlx=warn", "overdue::trace=off", "opentelemetry=off"];
     let filter = quiet_libraries.into_iter().flat_map(str::parse::<Directive>).fold(filter, EnvFilter::add_directive);
     let (writer, guard) = NonBlockingBuilder::default()

@@ -16,8 +16,9 @@ use crate::servers;
 pub(crate) const ORDERS_LISTED: u32 = 10;
 
 /// Returns the report about the present or last watch, or `None` if there was none. During a watch, the findings of
-/// `overdue doctor` are added to its obstacles: the reasons not to let Overdue close orders yet. `within` limits the
-/// comparison to this last period of time.
+/// `overdue doctor` are added to the report's obstacles, which are the reasons not to let Overdue close orders yet.
+/// With `within`, the report covers only that much of the recent past. Each group of the report lists at most
+/// `orders_max` orders.
 pub(crate) async fn make(scope: &Scope, within: Option<Duration>, orders_max: u32) -> Result<Option<Report>, Failure> {
     let client = servers::single_client(&scope.database)?;
     let Some(period) = store::watch_period(&client).await? else { return Ok(None) };

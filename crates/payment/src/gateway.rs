@@ -44,13 +44,15 @@ pub trait PaymentGateway: Send + Sync {
         None
     }
 
-    /// Returns the number of the payment that the trade belongs to. Trades of one payment fail together.
+    /// Returns the number of the combined payment that the trade is part of, or else the trade's own number. The
+    /// worker's circuit breaker counts failures by this number, because the trades of one combined payment fail
+    /// together.
     fn payment_no<'a>(&self, trade_no: &'a str) -> &'a str {
         trade_no
     }
 
-    /// Returns the time after its creation during which a missing trade may still appear at the gateway, if it is
-    /// longer than the usual one.
+    /// Returns how long after its creation a trade that the gateway does not find may still appear and be paid. The
+    /// worker uses the longer of this time and its own setting, so zero leaves the setting in force.
     fn payable_for(&self) -> Duration {
         Duration::ZERO
     }
@@ -178,7 +180,8 @@ pub enum Notification {
 pub struct NotifiedTrade {
     /// Number of the trade.
     pub trade_no: String,
-    /// Alternative number under which the shop may have recorded the trade.
+    /// Number of the trade without that of its combined payment. The shop may have recorded the trade under this number
+    /// instead of `trade_no`.
     pub other_no: Option<String>,
     /// Current state of the trade.
     pub trade: Trade,
@@ -267,7 +270,8 @@ pub(crate) fn unsigned(refusal: &impl fmt::Debug) -> GatewayFault {
     GatewayFault::Protocol(format!("{refusal:?}, which counts only with a signature"))
 }
 
-/// Maximum difference between the clocks that is not mentioned. Gateways reject signatures from 300 s or more.
+/// Largest difference between the clocks for which `with_clock` adds no hint. Gateways reject signatures if the clocks
+/// differ by 300 s or more.
 const SKEW_MAX: time::Duration = time::Duration::seconds(60);
 
 /// Returns the fault for a message that cannot be trusted or understood.
@@ -338,9 +342,9 @@ pub(crate) fn optional_minor_units<'de, D: Deserializer<'de>>(deserializer: D) -
 /// Prefix of all refund numbers.
 const PREFIX: &str = "overdue-";
 
-/// Returns the number of a payment's refund, which is the same for every attempt. It has at most 64 characters of
-/// `A-Z a-z 0-9 _ - *`, which WeChat Pay allows. The transaction distinguishes it from the refunds of other shops that
-/// use the same account and count their orders alike.
+/// Returns the number of a payment's refund, which is the same for every attempt. It has at most 64 characters of `A-Z
+/// a-z 0-9 _ - *`, which WeChat Pay allows. The number depends on the transaction ID too, because two shops may share a
+/// merchant account and have equal order IDs.
 #[must_use]
 pub fn refund_no(order: &OrderId, gateway: &str, transaction_id: &str) -> String {
     // The separator must not occur in the order ID, so that different parts give different texts. An ID may contain a
@@ -349,22 +353,22 @@ pub fn refund_no(order: &OrderId, gateway: &str, transaction_id: &str) -> String
     hashed(&format!("{order}{between}{gateway}{between}{transaction_id}"))
 }
 
-/// Returns the refund number that follows from the order alone. Refunds from before schema 25 may have it, so the
-/// worker queries it, too.
+/// Returns the second form of a refund number, which depends on the order ID alone. Refunds that were requested before
+/// schema 25 may have this form, so the worker also queries this number to avoid refunding twice.
 #[must_use]
 pub fn earlier_refund_no(order: &OrderId) -> String {
     let plain = order.as_str().bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-'));
     if plain && PREFIX.len() + order.as_str().len() <= 64 {
         return format!("{PREFIX}{order}");
     }
-    // The other refund numbers join their parts with a space. An ID that contains a space gets a suffix here that no ID
-    // can have, so that the texts always differ.
+    // `refund_no` hashes the text `order gateway transaction`, and an order ID with spaces could equal such a text.
+    // Such an ID therefore gets a line break, which no ID contains, so that the two hashes differ.
     let end = if order.as_str().contains(' ') { "\n" } else { "" };
     hashed(&format!("{order}{end}"))
 }
 
-/// Returns a refund number with a hash. The asterisk distinguishes it from numbers with an order ID, because these
-/// contain none.
+/// Returns a refund number that contains a hash of the text. It also contains an asterisk, so that it never equals a
+/// number that `earlier_refund_no` makes from a plain order ID.
 fn hashed(text: &str) -> String {
     let digest = ring::digest::digest(&ring::digest::SHA256, text.as_bytes());
     format!("{PREFIX}*{}", HEXLOWER.encode(&digest.as_ref()[..20]))

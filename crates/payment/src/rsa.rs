@@ -37,22 +37,23 @@ pub(crate) fn private_key(text: &[u8]) -> Result<RsaKeyPair, BadKey> {
 /// Reads a public key, as PEM or plain base64, and returns it as `RSAPublicKey` of PKCS#1 in DER form.
 pub(crate) fn public_key(text: &[u8]) -> Result<Vec<u8>, BadKey> {
     if let Some(der) = bare_base64(text) {
-        return key(&der);
+        return pkcs1_key(&der);
     }
-    key(&first_pem::<SubjectPublicKeyInfoDer<'_>>(text, "PUBLIC KEY")?)
+    pkcs1_key(&first_pem::<SubjectPublicKeyInfoDer<'_>>(text, "PUBLIC KEY")?)
 }
 
-/// Reads all public keys of a file in the same forms.
+/// Reads a file with one public key as plain base64, or with one or more as PEM, and returns each as `public_key` does.
 pub(crate) fn public_keys(text: &[u8]) -> Result<Vec<Vec<u8>>, BadKey> {
     let further = SubjectPublicKeyInfoDer::pem_slice_iter(text).skip(1);
     let further = further.enumerate().map(|(index, info)| {
         let info = info.map_err(|_| BadKey(format!("public key {} of the file is damaged", index + 2)))?;
-        key(&info)
+        pkcs1_key(&info)
     });
     std::iter::once(public_key(text)).chain(further).collect()
 }
 
-fn key(info: &[u8]) -> Result<Vec<u8>, BadKey> {
+/// Extracts the `RSAPublicKey` of PKCS#1 from a `SubjectPublicKeyInfo`, both in DER form.
+fn pkcs1_key(info: &[u8]) -> Result<Vec<u8>, BadKey> {
     let info = SubjectPublicKeyInfoRef::from_der(info)
         .map_err(|error| BadKey(format!("the file is not a public key: {error}")))?;
     Ok(info.subject_public_key.raw_bytes().to_vec())

@@ -66,8 +66,8 @@ impl SignedHttp {
         let body = body.map_or_else(Vec::new, |body| body.to_string().into_bytes());
         let misconfigured = |what: String| GatewayFault::Misconfigured(format!("the request is not valid: {what}"));
         let unsigned = json_request(&self.base_url, &method, path);
-        let (request, first) = unsigned.map_err(|error| misconfigured(error.to_string()))?;
-        let (mut request, nonce) = self.secrets.sign(request, &first, &body, &self.environment);
+        let (request, first_line) = unsigned.map_err(|error| misconfigured(error.to_string()))?;
+        let (mut request, nonce) = self.secrets.sign(request, &first_line, &body, &self.environment);
         if let Some(key) = idempotency_key {
             request = request.header("Idempotency-Key", key);
         }
@@ -76,7 +76,8 @@ impl SignedHttp {
         let status = response.status();
         let verified = self.verify(response.headers(), &format!("{} {nonce}", status.as_str()), response.body(), true);
         match status.as_u16() {
-            // Statuses from which nothing irreversible follows need no signature.
+            // These statuses need no signature, because they only become faults, and a fault never closes or pays an
+            // order.
             429 => return Err(GatewayFault::RateLimited("HTTP 429".to_owned())),
             status @ (408 | 500..=599) => return Err(GatewayFault::Transient(format!("HTTP {status}"))),
             status @ (401 | 403) => return Err(GatewayFault::Unauthenticated(format!("HTTP {status}"))),
@@ -87,12 +88,21 @@ impl SignedHttp {
         Ok((status, response.into_body()))
     }
 
-    /// Verifies the signature of a message. `first` is the signed text that ties it to its purpose: the status and the
-    /// request's nonce for a response, `NOTIFICATION` for a notification.
-    fn verify(&self, headers: &HeaderMap, first: &str, body: &[u8], refuses_replays: bool) -> Result<(), GatewayFault> {
+    /// Verifies the signature of a message. `first_line` begins the signed text and ties the signature to its purpose:
+    /// it is the status and the request's nonce for a response, and `NOTIFICATION` for a notification.
+    /// `refuses_replays` is false for notifications, because the service may repeat them.
+    fn verify(
+        &self,
+        headers: &HeaderMap,
+        first_line: &str,
+        body: &[u8],
+        refuses_replays: bool,
+    ) -> Result<(), GatewayFault> {
         let now = self.environment.clock.now();
-        let nonce =
-            self.secrets.verify(headers, first, body, now).map_err(|bad| GatewayFault::Protocol(bad.to_string()))?;
+        let nonce = self
+            .secrets
+            .verify(headers, first_line, body, now)
+            .map_err(|bad| GatewayFault::Protocol(bad.to_string()))?;
         if refuses_replays && !self.replays.is_new(nonce, now) {
             return Err(invalid("the response was sent before"));
         }
@@ -287,10 +297,10 @@ fn requested_refund(body: RefundBody, refund_no: &str) -> Result<Refund, Gateway
 }
 
 fn has_code(body: &[u8], wanted: &str) -> bool {
-    code(body).is_some_and(|error| error.code == wanted)
+    error_body(body).is_some_and(|error| error.code == wanted)
 }
 
-fn code(body: &[u8]) -> Option<ErrorBody> {
+fn error_body(body: &[u8]) -> Option<ErrorBody> {
     serde_json::from_slice(body).ok()
 }
 
@@ -300,7 +310,7 @@ fn unexpected(status: StatusCode, body: &[u8]) -> GatewayFault {
             "HTTP 404 without the code of a missing trade or refund: the URL may be wrong".to_owned(),
         );
     }
-    match code(body) {
+    match error_body(body) {
         Some(error) => GatewayFault::Rejected {
             code: shortened(&error.code),
             detail: shortened(&error.message.unwrap_or_default()),

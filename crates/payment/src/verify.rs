@@ -1,5 +1,6 @@
 //! The checks of `overdue gateway verify`, which test if a payment service implements the contract in
-//! `docs/payment-service.openapi.json`. Each check has a name and a rule; `is` fails unless a value is among the
+//! `docs/payment-service.openapi.json`. Each check has a name and a rule, which the report prints, and most are the
+//! method of `Service` with the same name. The helper `is(field, value, expected)` fails unless the value is one of the
 //! expected ones.
 
 use futures_util::future::join_all;
@@ -99,14 +100,15 @@ fn with_results<const N: usize>(rules: [(&str, &str); N], results: [Result<(), S
 }
 
 fn skipped<'a>(rules: impl IntoIterator<Item = (&'a str, &'a str)>, why: &str) -> Vec<Check> {
-    all(rules, &Verdict::Skipped(why.to_owned()))
+    with_verdict(rules, &Verdict::Skipped(why.to_owned()))
 }
 
-fn all<'a>(rules: impl IntoIterator<Item = (&'a str, &'a str)>, verdict: &Verdict) -> Vec<Check> {
+fn with_verdict<'a>(rules: impl IntoIterator<Item = (&'a str, &'a str)>, verdict: &Verdict) -> Vec<Check> {
     let check = |(name, rule): (&str, &str)| Check { name: name.into(), rule: rule.into(), verdict: verdict.clone() };
     rules.into_iter().map(check).collect()
 }
 
+/// Payment service under test.
 struct Service {
     caller: Caller,
     /// Trade number that does not exist.
@@ -136,17 +138,17 @@ impl Service {
 
     async fn unknown_trade(&self) -> Result<(), String> {
         for number in ["", "-订单-1", "/2024/001", "#1001", " with spaces"] {
-            refused(&self.query(&format!("{}{number}", self.missing_no)).await?, "trade_not_found")?;
+            check_not_found(&self.query(&format!("{}{number}", self.missing_no)).await?, "trade_not_found")?;
         }
         Ok(())
     }
 
     async fn unknown_close(&self) -> Result<(), String> {
-        refused(&self.try_close(&self.missing_no, &self.key()).await?, "trade_not_found")
+        check_not_found(&self.try_close(&self.missing_no, &self.key()).await?, "trade_not_found")
     }
 
     async fn unknown_refund(&self) -> Result<(), String> {
-        refused(&self.query_refund(&self.missing_no).await?, "refund_not_found")
+        check_not_found(&self.query_refund(&self.missing_no).await?, "refund_not_found")
     }
 
     async fn refund_of_nothing(&self) -> Result<(), String> {
@@ -160,17 +162,19 @@ impl Service {
         is("state", &trade.state, &["not_paid", "failed", "user_paying", "authorized"])
     }
 
-    /// Some gateways cannot close trades at all, and others only after a while. The rules do not apply then.
+    /// Sends twenty closes of the trade at the same time, and runs the checks of `CLOSE_RULES`. The checks are left out
+    /// if the gateway cannot close trades at all, or not yet this one.
     async fn closes(&self, trade_no: &str) -> Vec<Check> {
         let keys: Vec<String> = (0..20).map(|_| self.key()).collect();
         let answers = join_all(keys.iter().map(|key| self.try_close(trade_no, key))).await;
         let outcomes: Result<Vec<String>, String> = answers.into_iter().map(|answer| outcome(&answer?)).collect();
-        let are = |word: &str| outcomes.as_ref().is_ok_and(|outcomes| outcomes.iter().all(|outcome| outcome == word));
-        if are("unsupported") {
+        let all_are =
+            |word: &str| outcomes.as_ref().is_ok_and(|outcomes| outcomes.iter().all(|outcome| outcome == word));
+        if all_are("unsupported") {
             let why = "the service cannot close trades: an order waits until its trade can no longer be paid";
-            return all(CLOSE_RULES, &Verdict::NotOffered(why.to_owned()));
+            return with_verdict(CLOSE_RULES, &Verdict::NotOffered(why.to_owned()));
         }
-        if are("too_early") {
+        if all_are("too_early") {
             return skipped(CLOSE_RULES, "the gateway does not close trades that are this new: name an older one");
         }
         let results = [
@@ -238,7 +242,8 @@ impl Service {
         })
     }
 
-    /// The refund has a number of its own, because a service may reject a number for ever after it has done so once.
+    /// Returns a request to refund a trade that does not exist. Its refund number differs from `refund_no`, because a
+    /// service that has rejected a number once may reject it for ever.
     fn refund_of_missing_trade(&self) -> Value {
         let number = &self.missing_no;
         json!({
@@ -257,7 +262,8 @@ impl Service {
         self.caller.call(&Method::GET, &path, b"", &Defect::None).await
     }
 
-    /// All requests have the same body, as the worker sends them.
+    /// Runs the checks of `REFUND_RULES`. All requests have the same body, because the worker also repeats a refund
+    /// unchanged.
     async fn refunds(&self, trade_no: &str) -> [Result<(), String>; 2] {
         let paid = match self.paid(trade_no).await {
             Ok(paid) => paid,
@@ -268,29 +274,31 @@ impl Service {
     }
 
     async fn refund(&self, paid: &TradeBody, body: &Value) -> Result<(), String> {
-        let mut taken = 0;
+        let mut accepted = 0;
         for answer in join_all((0..5).map(|_| self.try_refund(body))).await {
             let answer = answer?;
-            // Status 409 is correct while the same refund is in progress.
+            // Status 409 is correct while the same refund is in progress, and is skipped. With the code
+            // `refund_refused` it is a rejection, which fails the check.
             if answer.status != 409 || code(&answer)? == "refund_refused" {
-                self.is_ours(&answer)?;
-                taken += 1;
+                self.check_refund(&answer)?;
+                accepted += 1;
             }
         }
-        if taken == 0 {
+        if accepted == 0 {
             return Err("none of the refunds was accepted".to_owned());
         }
         // The service may omit the refunded amount.
-        let (amount, back) = (paid.amount_minor, self.trade(&paid.trade_no).await?.refunded_minor);
-        if back > amount { Err(format!("{back:?} of {amount:?} was refunded")) } else { Ok(()) }
+        let (amount, refunded) = (paid.amount_minor, self.trade(&paid.trade_no).await?.refunded_minor);
+        if refunded > amount { Err(format!("{refunded:?} of {amount:?} was refunded")) } else { Ok(()) }
     }
 
     async fn refund_again(&self, body: &Value) -> Result<(), String> {
-        self.is_ours(&self.try_refund(body).await?)?;
-        self.is_ours(&self.query_refund(&self.refund_no()).await?)
+        self.check_refund(&self.try_refund(body).await?)?;
+        self.check_refund(&self.query_refund(&self.refund_no()).await?)
     }
 
-    fn is_ours(&self, answer: &Answer) -> Result<(), String> {
+    /// Checks that the response describes the refund of this probe as in progress or succeeded.
+    fn check_refund(&self, answer: &Answer) -> Result<(), String> {
         check_status(answer, &[200, 201, 202])?;
         let refund: RefundBody = read(answer)?;
         is("refund_no", &refund.refund_no, &[&self.refund_no()])?;
@@ -329,7 +337,7 @@ fn code(answer: &Answer) -> Result<String, String> {
     Ok(body["code"].as_str().unwrap_or_default().to_owned())
 }
 
-fn refused(answer: &Answer, code: &str) -> Result<(), String> {
+fn check_not_found(answer: &Answer, code: &str) -> Result<(), String> {
     check_status(answer, &[404])?;
     is("code", &self::code(answer)?, &[code])
 }

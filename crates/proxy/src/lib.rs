@@ -58,6 +58,7 @@ pub fn blocking_client_to(url: &Url, timeout: std::time::Duration) -> Result<req
 /// Returns true if a URL leads to this machine: by a name or address that always does, or by one of its own addresses.
 #[must_use]
 pub fn is_local(url: &Url) -> bool {
+    // A socket can only be bound to an address of this machine, so a successful bind identifies such an address.
     let can_be_bound = |address: IpAddr| UdpSocket::bind((address, 0)).is_ok();
     // 192.0.2.1 is reserved for documentation, so no machine has it. If it can be bound, every address can
     // (`ip_nonlocal_bind`), and the check proves nothing.

@@ -28,8 +28,8 @@ pub async fn backlog(connection: &mut PgConnection) -> Result<Backlog, sqlx::Err
     Ok(Backlog { timeouts, events, oldest_age_s })
 }
 
-/// Returns the number of events that wait in the outbox because a queue did not accept them, by type, and the backlog of
-/// all other rows.
+/// Returns two counts of the outbox: the number of events per type that wait because a queue did not accept them, and
+/// the backlog of all other rows.
 pub async fn refused_events(connection: &mut PgConnection) -> Result<(BTreeMap<String, i64>, Backlog), sqlx::Error> {
     let rows: Vec<(Option<String>, i64, i64, f64)> = sqlx::query_as(
         "select refused_type, count(*) filter (where event is null), coalesce(sum(events) filter (where event is not null), 0)::bigint,

@@ -1,8 +1,11 @@
 //! SQL statements on the outbox: rows are claimed, then deleted if they were published, or else released.
 //!
 //! A claim is a lease in the column `claimed_until` and not a lock, because no transaction may stay open while the
-//! relay waits for the broker: it would keep vacuum from cleaning up. The column has no index, so that a claim changes
-//! none. Rows are deleted only after the broker's confirm, because a relay that dies before it would lose them.
+//! relay waits for the broker: it would keep vacuum from cleaning up. The column has no index, so that a claim writes
+//! no index entries. Rows are deleted only after the broker's confirm, so that a relay that dies loses none.
+//!
+//! The statements truncate `order_id` and clamp `due_at` to the years 2000 to 9000, because any service may write rows,
+//! and a value such as `infinity` would make the whole claim unreadable.
 
 use std::time::Duration;
 
@@ -182,7 +185,8 @@ pub(crate) async fn postpone(connection: &mut PgConnection, rows: &[i64]) -> Res
     sqlx::query(statement).bind(rows).execute(connection).await.map(drop)
 }
 
-/// Claims events with too much data for a message. They would hold up all others.
+/// Claims rows whose events have too much data for a message, so that they can be parked. `claim_events` skips such
+/// rows.
 pub(crate) async fn claim_oversized_events(
     connection: &mut PgConnection,
     lease: Duration,
@@ -217,6 +221,9 @@ pub(crate) async fn claim_events(
     events_max: usize,
     lease: Duration,
 ) -> Result<Vec<ClaimedEvent>, sqlx::Error> {
+    // A row may hold many events. `before` is the number of events in the unclaimed rows ahead of a row, so the
+    // subquery finds the last row that begins below `events_max`. The test of `data` skips the rows that
+    // `claim_oversized_events` takes.
     sqlx::query_as(concat!(
         "update outbox o set claimed_until = clock_timestamp() + $2 * interval '1 millisecond'
          where o.ctid = any(array(
@@ -254,8 +261,10 @@ pub(crate) async fn newest_timeout(connection: &mut PgConnection) -> Result<i64,
     sqlx::query_scalar("select coalesce(max(id), 0) from outbox where event is null").fetch_one(connection).await
 }
 
-/// Records for the watch that the orders of these timeouts have a message. Orders that the watch has seen overdue are
-/// left to the worker, because their row may be the one that the end of an order adds.
+/// Notes in `watched_orders` that the orders of these published rows have a timeout, which the report of a watch shows.
+/// An order that was already seen overdue (`was_due`) is left unchanged: the end of an order also adds a row to the
+/// outbox, and that row must not count as its timeout. The worker decides that case when it reads the order
+/// (`store/src/watch/record_readings.sql`).
 pub(crate) async fn record_watched(connection: &mut PgConnection, rows: &[i64]) -> Result<(), sqlx::Error> {
     if !rows.is_empty() {
         let record = "insert into watched_orders as w (order_id, has_timeout, next_read_at)

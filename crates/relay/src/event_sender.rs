@@ -6,12 +6,16 @@ use broker::{BrokerError, EventRoutes, Management, OutgoingMessage, PublishError
 
 use crate::refused_events::RefusedEvents;
 
-/// Sends events of types that a queue does not accept, so that they reach the other queues.
+/// Publishes events of types that one subscriber's queue does not accept, so that the other queues still receive them.
 ///
-/// A queue that is full refuses a message at once. But one without a leader keeps RabbitMQ from handling anything else on
-/// the same channel for over a minute, and some queues get the message only afterwards. Each type therefore has a channel
-/// of its own. If a queue of the type does not respond, each queue gets its events directly. That needs the management
-/// API and the right to publish to queues. Otherwise, each event has a channel of its own, and may be a minute late.
+/// A full queue refuses a message at once. But a queue without a leader is silent: it keeps RabbitMQ from handling
+/// anything else on the same channel for over a minute, and some healthy queues get the message only afterwards.
+/// Messages are therefore divided into groups (`Group`), each with a channel of its own:
+///
+/// - Normally, the new events of one type form a group.
+/// - If a queue of the type is silent, each queue of the type gets a copy directly, bypassing the exchange. That needs
+///   the management API, which lists the queues, and the right to publish to queues.
+/// - Without these two, each event has a channel of its own, and may be a minute late.
 pub(crate) struct EventSender {
     pub(crate) publisher: SeparatePublisher,
     pub(crate) management: Option<Arc<Management>>,
@@ -33,13 +37,13 @@ enum Group {
     Type(String),
     /// Events of a type that were sent before.
     Again(String),
-    /// Events for a single queue.
+    /// Copies of events that are sent directly to the queue with this name.
     Queue(String),
-    /// One event.
+    /// The single event with this index in the batch.
     Event(usize),
 }
 
-/// Messages with their places in the batch.
+/// Messages, each with its place: its index in the batch.
 type Messages = Vec<(usize, OutgoingMessage)>;
 
 /// Result of a message, and `is_routed`: true if the queues that respond certainly receive the message, even if another
@@ -50,7 +54,9 @@ pub(crate) type SentMessage = (Result<(), PublishError>, bool);
 const OWN_CHANNELS_MAX: usize = 32;
 
 impl EventSender {
-    /// Publishes the messages. The first `repeated` of them were sent before.
+    /// Publishes the messages, waits up to `limit` for their confirms, and returns one result per message. The first
+    /// `repeated` messages were sent before. A message that goes to several queues directly fails if one of its copies
+    /// fails.
     pub(crate) async fn publish(
         &mut self,
         limit: Duration,
@@ -63,7 +69,8 @@ impl EventSender {
         });
         let routes = if silent.is_empty() { None } else { self.routes().await };
         self.silent_queues.retain(|_, at| at.elapsed() < SILENT_QUEUE_INTERVAL);
-        // Messages without a group are sent later.
+        // A message that gets no group, because `OWN_CHANNELS_MAX` is reached, keeps this initial result, so its row is
+        // claimed again. Messages with a group count as confirmed until an error below replaces that result.
         let unconfirmed = PublishError::Unconfirmed(limit.as_millis());
         let mut sent = vec![(Err(unconfirmed.clone()), false); messages.len()];
         let (mut keys, mut places, mut groups) = (Vec::new(), Vec::new(), Vec::new());
@@ -74,6 +81,7 @@ impl EventSender {
             places.push(own_places);
             groups.push(messages);
         }
+        // Nothing is sent to a queue that was silent recently. Its copies count as unconfirmed without the wait.
         let is_silent = |group: &Group| matches!(group, Group::Queue(queue) if self.silent_queues.contains_key(queue));
         let unsent: Vec<bool> = keys.iter().map(is_silent).collect();
         for (group, _) in groups.iter_mut().zip(&unsent).filter(|(_, is_unsent)| **is_unsent) {
@@ -85,7 +93,8 @@ impl EventSender {
             for (place, result) in places.into_iter().zip(results) {
                 let Err(error) = result else { continue };
                 let is_routed = sent[place].1 && self.is_routed(&group, &error);
-                // An event that this process may not send directly is sent in another way.
+                // If the right to publish to queues is missing, the event counts as unconfirmed, so that it is sent
+                // again through the exchange.
                 let is_right_missing = matches!(group, Group::Queue(_)) && !self.may_send_directly;
                 sent[place] = (Err(if is_right_missing { unconfirmed.clone() } else { error }), is_routed);
             }
@@ -93,7 +102,8 @@ impl EventSender {
         sent
     }
 
-    /// Returns true if the queues that respond certainly receive an event of this group in spite of the error.
+    /// Returns true if the queues that respond certainly receive an event of this group in spite of the error. Also
+    /// notes a missing right in `may_send_directly`, and a silent queue in `silent_queues`.
     fn is_routed(&mut self, group: &Group, error: &PublishError) -> bool {
         match (group, error) {
             (Group::Type(_), _) => false,
@@ -109,6 +119,7 @@ impl EventSender {
         }
     }
 
+    /// Returns the queues of each event type, or `None` if events cannot be sent to queues directly.
     async fn routes(&self) -> Option<EventRoutes> {
         let management = self.management.as_ref().filter(|_| self.may_send_directly)?;
         EventRoutes::load(management, &self.vhost).await.ok()

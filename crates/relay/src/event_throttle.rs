@@ -1,12 +1,13 @@
 use std::time::{Duration, Instant};
 
-/// Pauses between batches of events while orders are being settled. Deadlines are urgent and events are not, so events
-/// leave most of the servers' time to the orders that produce them.
+/// `EventThrottle` computes the pause between batches of events while many orders are being settled. Closing orders on
+/// time is urgent and announcing them is not, so the pauses leave most of the time of PostgreSQL and RabbitMQ to the
+/// orders.
 #[derive(Debug, Default)]
 pub(crate) struct EventThrottle {
-    /// Number of the newest row at the last batch.
+    /// ID of the newest outbox row with events, as of the last full batch.
     newest: i64,
-    /// Time at which a newer row than before was last found.
+    /// Time at which `newest` last increased.
     newer_found_at: Option<Instant>,
     /// Age of the oldest event in the last batch.
     oldest_age: Duration,
@@ -20,7 +21,7 @@ const GROWTH_INTERVAL_MAX: Duration = Duration::from_secs(1);
 const YIELDING_AGE_MAX: Duration = Duration::from_secs(10);
 
 impl EventThrottle {
-    /// Records the backlog after a full batch: the age of its oldest event, and the number of the newest row.
+    /// Records the backlog after a full batch: the age of its oldest event, and the ID of the newest row in the outbox.
     pub(crate) fn record_backlog(&mut self, oldest_age: Duration, newest: i64) {
         self.oldest_age = oldest_age;
         if newest > self.newest {

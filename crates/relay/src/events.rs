@@ -32,6 +32,7 @@ struct BatchEntry<'a> {
 }
 
 /// Returns the messages for these events, with `source` as their CloudEvents source, and the rows that are invalid.
+/// With `with_trail`, each event also gets an entry for the history of its order (`trail.rs`).
 pub(crate) fn publications(
     claimed: &[ClaimedEvent],
     source: &str,
@@ -48,6 +49,7 @@ pub(crate) fn publications(
     (publications, unsendable)
 }
 
+/// Returns one message per event of the row, or the reason and the detail with which the row is to be parked.
 fn messages(
     row: &ClaimedEvent,
     source: &str,

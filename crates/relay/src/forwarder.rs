@@ -13,9 +13,12 @@ use crate::row_kind::RowKind;
 use crate::statement::StatementError;
 use crate::timeout_sender::TimeoutSender;
 
-/// Loop that sends the rows of one kind. Timeouts and events have forwarders of their own, so that no timeout waits for
-/// an event that the broker refuses, or for a hundred thousand of them. Each has a channel of its own: if the broker
-/// closes one because it refuses an event, the outstanding confirms of that channel are lost.
+/// Loop that sends the outbox rows of one kind. Each pass claims a batch, publishes it, and deletes or releases its
+/// rows.
+///
+/// Timeouts and events have separate forwarders, so that no timeout waits for an event that the broker refuses, or
+/// behind a large backlog of events. Each forwarder has a channel of its own, because the broker may close a channel
+/// over a refused event, and the outstanding confirms of that channel are then lost.
 pub(crate) struct Forwarder {
     outbox: Outbox,
     sender: Sender,
@@ -103,6 +106,7 @@ impl Forwarder {
         };
         let mut results = self.publish(&mut batch).await;
         results.postponed.append(&mut batch.postponed);
+        // A statement failed after rows were claimed. The connection may be dead, so another one records the results.
         if batch.failure.is_some() {
             connection.discard();
             connection = self.pool.get().await?;
@@ -111,6 +115,8 @@ impl Forwarder {
             connection.discard();
             return Err(error.into());
         }
+        // A connection that depends on row-level security returns to the pool, which checks that the policies are
+        // unchanged.
         if !connection.relies_on_policies() {
             self.connection = Some(connection);
         }
@@ -125,6 +131,7 @@ impl Forwarder {
         }
     }
 
+    /// Publishes the messages of all publications as one list, and then assigns the results back to their rows.
     async fn publish(&mut self, batch: &mut Batch) -> PublicationResults {
         let mut results = PublicationResults::default();
         if batch.publications.is_empty() {
@@ -138,8 +145,10 @@ impl Forwarder {
             sources.push((rows, own.len(), trail, probe));
             messages.extend(own);
         }
-        let is_hasty = repeated == 0 && self.outbox.has_refused_events();
-        let limit = if is_hasty { SHORT_CONFIRM_TIMEOUT.min(self.confirm_timeout) } else { self.confirm_timeout };
+        // New events get a short wait while a queue refuses events. A batch that repeats events gets the full wait,
+        // because its result shows whether the queue has recovered.
+        let is_wait_short = repeated == 0 && self.outbox.has_refused_events();
+        let limit = if is_wait_short { SHORT_CONFIRM_TIMEOUT.min(self.confirm_timeout) } else { self.confirm_timeout };
         let sent: Vec<SentMessage> = match &mut self.sender {
             Sender::Timeouts(sender) => sender.publish(&messages).await,
             Sender::Events(publisher) => {
@@ -148,16 +157,16 @@ impl Forwarder {
             }
             Sender::RefusedEvents(sender) => sender.publish(limit, &messages, repeated).await,
         };
-        let (mut sent, mut first) = (sent.into_iter(), 0);
+        let (mut sent, mut offset) = (sent.into_iter(), 0);
         for (row_ids, count, trail, probe) in sources {
             let (own, is_routed): (Vec<Result<(), PublishError>>, Vec<bool>) = sent.by_ref().take(count).unzip();
             let failures = own.iter().filter(|result| result.is_err()).count();
             self.metrics.messages.inc_by((count - failures) as u64);
             self.metrics.failures.inc_by(failures as u64);
             let is_routed = is_routed.into_iter().all(|is_routed| is_routed);
-            let messages = &messages[first..first + count];
+            let messages = &messages[offset..offset + count];
             results.add(rows, SentPublication { rows: row_ids, messages, trail, probe, results: own, is_routed });
-            first += count;
+            offset += count;
         }
         tracing::debug!(
             ?rows,

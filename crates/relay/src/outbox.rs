@@ -1,5 +1,5 @@
-//! Choice of the rows that a forwarder sends next, and what becomes of them afterwards. `refused` has the parts about
-//! events that a queue does not accept.
+//! Chooses the rows that a forwarder sends next (`claim`), and deletes or releases them after they were published
+//! (`record`). The module `refused` has the methods for events that a queue does not accept.
 
 mod refused;
 
@@ -25,7 +25,7 @@ use crate::{RelaySettings, events, timeouts};
 
 /// Rows of one kind in the outbox: chooses the next batch, and deletes or releases its rows afterwards.
 pub(crate) struct Outbox {
-    rows: RowKind,
+    kind: RowKind,
     lanes: Lanes,
     settings: RelaySettings,
     cursor: OutboxCursor,
@@ -58,15 +58,16 @@ pub(crate) struct Batch {
     pub(crate) postponed: Vec<i64>,
     /// Number of publications that were refused before. They are the first ones.
     pub(crate) repeated: usize,
-    /// Error of a statement after the first claim. The claimed rows are sent all the same, because their claim would
-    /// keep them from being sent for the whole lease.
+    /// Error of a statement that failed after some rows had been claimed. Those rows are still sent, because otherwise
+    /// no relay could send them until their lease ends.
     pub(crate) failure: Option<StatementError>,
 }
 
-/// Number of events per batch. Events that share a row with the last one are added to it.
+/// Number of events per batch. A batch may have a few more, because rows with several events are not split.
 const BATCH_EVENTS: usize = 512;
 
-/// Timeouts that are due within this time overtake others, which a job may have armed by the hundred thousand.
+/// While there is a backlog, timeouts that are due within this time are sent first, so that they do not wait behind a
+/// bulk job that has armed very many orders with later deadlines.
 const DUE_SOON: Duration = Duration::from_mins(1);
 
 /// Delay before a timeout is sent again that its lane refused.
@@ -77,7 +78,7 @@ const POSTPONED_DELAY: Duration = Duration::from_secs(10);
 
 impl Outbox {
     pub(crate) fn new(
-        rows: RowKind,
+        kind: RowKind,
         lanes: Lanes,
         settings: RelaySettings,
         parking: ParkingQueue,
@@ -85,7 +86,7 @@ impl Outbox {
         trail: TrailLimit,
     ) -> Self {
         Self {
-            rows,
+            kind,
             lanes,
             settings,
             cursor: OutboxCursor::default(),
@@ -100,7 +101,7 @@ impl Outbox {
     }
 
     pub(crate) fn row_kind(&self) -> RowKind {
-        self.rows
+        self.kind
     }
 
     /// Returns the pause after a full batch that took this long. Only events need one.
@@ -115,20 +116,20 @@ impl Outbox {
 
     /// Returns true if there may be rows to claim.
     pub(crate) fn is_due(&self) -> bool {
-        self.rows != RowKind::RefusedEvents || self.refused.is_due(Instant::now())
+        self.kind != RowKind::RefusedEvents || self.refused.is_due(Instant::now())
     }
 
     /// Claims the next batch.
     pub(crate) async fn claim(&mut self, connection: &mut PgConnection) -> Result<Batch, StatementError> {
-        if self.rows == RowKind::RefusedEvents {
+        if self.kind == RowKind::RefusedEvents {
             return self.claim_refused_events(connection).await;
         }
-        if self.rows == RowKind::Events {
+        if self.kind == RowKind::Events {
             self.load_refused_types(connection).await?;
         }
         let started = Instant::now();
         let above = self.cursor.start_scan(started);
-        let batch = match self.rows {
+        let batch = match self.kind {
             RowKind::Timeouts => self.claim_timeouts(connection, above).await?,
             RowKind::Events | RowKind::RefusedEvents => self.claim_events(connection, above).await?,
         };
@@ -141,7 +142,8 @@ impl Outbox {
     async fn claim_timeouts(&mut self, connection: &mut PgConnection, above: i64) -> Result<Batch, StatementError> {
         let mut publications =
             if self.has_backlog { self.claim_due_soon(connection, above).await? } else { Vec::new() };
-        // After an error, the next pass begins with the timeouts that are due soon.
+        // The flag stays set if the claim below fails, so that the next pass begins with the timeouts that are due
+        // soon.
         self.has_backlog = true;
         let (count_max, lease) = (self.settings.claim_orders_max, self.settings.lease);
         let claimed = match self.run(claim_timeouts(connection, above, None, count_max, lease)).await {
@@ -158,8 +160,9 @@ impl Outbox {
         Ok(Batch::new(BatchSize::new(count, self.has_backlog), last_row, publications))
     }
 
-    /// Claims timeouts that are due soon. Each row is read once when it is new, and again with every full scan while it
-    /// waits. Rows up to `above` were sent already.
+    /// Claims timeouts that are due within `DUE_SOON`. `above` is the position of the main cursor, up to which rows
+    /// were sent already. `due_soon_cursor` moves past all rows that were examined, so a row that is not yet due soon
+    /// is examined again only by that cursor's next full scan.
     async fn claim_due_soon(
         &mut self,
         connection: &mut PgConnection,
@@ -183,6 +186,8 @@ impl Outbox {
         timeouts::publications(timeouts, &self.lanes, self.settings.window, now.now(), with_trail)
     }
 
+    /// Claims a batch of events. Events of types that a queue refuses at present are handed over to the forwarder of
+    /// refused events.
     async fn claim_events(&mut self, connection: &mut PgConnection, above: i64) -> Result<Batch, StatementError> {
         let claimed = self.run(claim_events(connection, above, BATCH_EVENTS, self.settings.lease)).await?;
         let events: usize = claimed.iter().map(|row| row.events).sum();
@@ -213,7 +218,7 @@ impl Outbox {
         connection: &mut PgConnection,
         results: &PublicationResults,
     ) -> Result<(), StatementError> {
-        if self.settings.is_watching && self.rows == RowKind::Timeouts {
+        if self.settings.is_watching && self.kind == RowKind::Timeouts {
             self.run(record_watched(connection, &results.published)).await?;
         }
         self.run(delete(connection, &results.published)).await?;
@@ -233,7 +238,7 @@ impl Outbox {
 
     /// Adds the entries to the trail. The trail is only information for people, so its errors do not stop the relay.
     async fn write_trail(&self, connection: &mut PgConnection, entries: &[TrailEntry]) -> Result<(), StatementError> {
-        let step = if self.rows == RowKind::Timeouts { "relayed" } else { "announced" };
+        let step = if self.kind == RowKind::Timeouts { "relayed" } else { "announced" };
         match self.run(trail::write(connection, step, entries)).await {
             Err(error) if error.is_refusal() => {
                 self.trail.pause();

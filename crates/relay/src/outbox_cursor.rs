@@ -4,14 +4,14 @@
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
-/// Row number at which the next scan of the outbox begins.
+/// Row ID at which the next scan of the outbox begins.
 ///
 /// Rows that were sent and deleted stay in the index as long as an older transaction is open that might see them (a
 /// backup, a report). A full scan steps over each of them, so it takes longer with every row that is sent. Once full
 /// scans are slow, most scans therefore begin where the last rows were found.
 ///
-/// Full scans are still needed now and then: they find rows with smaller numbers that a slow transaction has committed,
-/// or that a dead relay has left behind.
+/// Full scans are still needed now and then: they find rows with smaller IDs that a slow transaction has committed, or
+/// that a dead relay has left behind.
 #[derive(Debug, Default)]
 pub(crate) struct OutboxCursor {
     /// Last row of each scan that found any, with the time of the scan.
@@ -20,14 +20,16 @@ pub(crate) struct OutboxCursor {
     is_full_scan: bool,
 }
 
-/// Maximum duration of a transaction whose rows are found immediately, whatever their numbers are.
+/// Time by which the cursor lags behind the rows that were found. A transaction takes its IDs before it commits, so
+/// rows can appear out of order. The rows of a transaction that takes longer than this may have to wait for a full
+/// scan.
 const TRANSACTION_MAX: Duration = Duration::from_secs(1);
 
-/// Full scans take at most one part in this number of the time.
+/// Pause after a full scan until the next full one, as a multiple of its duration: they take about 5 % of the time.
 const FULL_SCAN_INTERVAL_FACTOR: u32 = 20;
 
 impl OutboxCursor {
-    /// Starts a scan and returns the number above which it reads rows.
+    /// Starts a scan and returns the ID above which it reads rows.
     pub(crate) fn start_scan(&mut self, now: Instant) -> i64 {
         self.is_full_scan = self.next_full_scan_at.is_none_or(|at| now >= at);
         let position = self.safe_position(now);
@@ -54,7 +56,7 @@ impl OutboxCursor {
         }
     }
 
-    /// Returns the last row that was found so long ago that no transaction can still commit a smaller number, or 0.
+    /// Returns the ID of the last row that was found at least `TRANSACTION_MAX` ago, or 0. Older entries are dropped.
     fn safe_position(&mut self, now: Instant) -> i64 {
         let old = self.last_rows.iter().take_while(|(at, _)| now.duration_since(*at) >= TRANSACTION_MAX).count();
         self.last_rows.drain(..old.saturating_sub(1));

@@ -29,7 +29,7 @@ enum ParkError {
     Statement(#[from] StatementError),
 }
 
-/// Maximum number of claims whose rows wait to be parked.
+/// Capacity of the parker's queue, in lists of rows. Each list comes from one claim.
 const CLAIMS_MAX: usize = 16;
 
 /// Number of refused statements after which the remaining rows are no longer divided. Twenty halvings find one row among
@@ -37,7 +37,8 @@ const CLAIMS_MAX: usize = 16;
 const REFUSALS_MAX: usize = 20;
 
 impl ParkingQueue {
-    /// Has the rows parked. If too many wait already, these are found again when their claim ends.
+    /// Hands the rows to the parker without waiting. If its queue is full, the rows stay in the outbox, and are claimed
+    /// again when their lease ends.
     pub(crate) fn add(&self, rows: Vec<UnsendableRow>) {
         if !rows.is_empty() {
             let _ = self.0.try_send(rows);
@@ -62,10 +63,11 @@ impl Parker {
         shutdown.run_until_cancelled(park_all).await;
     }
 
-    /// Parks the rows. If the database refuses some of them, they stay in the outbox and are tried again later.
+    /// Parks the rows. If the database refuses the statement, the rows are halved again and again to isolate the ones
+    /// at fault. Those stay in the outbox and are tried again later.
     async fn park(&self, rows: &[UnsendableRow]) -> Result<(), ParkError> {
         let mut connection = self.pool.get().await?;
-        let (mut parts, mut refused, mut refusals) = (vec![rows], Vec::new(), Vec::new());
+        let (mut parts, mut unparked, mut refusals) = (vec![rows], Vec::new(), Vec::new());
         while let Some(part) = parts.pop() {
             match within(self.answer_timeout, park(&mut connection, part)).await {
                 Ok(()) => self.log_parked(part),
@@ -76,7 +78,7 @@ impl Parker {
                 Err(error) => {
                     refusals.push(error);
                     if part.len() == 1 || refusals.len() > REFUSALS_MAX {
-                        refused.extend(part.iter().map(|row| row.id));
+                        unparked.extend(part.iter().map(|row| row.id));
                     } else {
                         let (first, second) = part.split_at(part.len() / 2);
                         parts.extend([second, first]);
@@ -85,8 +87,8 @@ impl Parker {
             }
         }
         if let Some(error) = refusals.pop() {
-            self.warn(refused.len(), &error.into());
-            within(self.answer_timeout, postpone(&mut connection, &refused)).await?;
+            self.warn(unparked.len(), &error.into());
+            within(self.answer_timeout, postpone(&mut connection, &unparked)).await?;
         }
         Ok(())
     }

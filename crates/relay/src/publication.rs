@@ -35,7 +35,8 @@ pub(crate) struct SentPublication<'a> {
     pub(crate) probe: Option<Probe>,
     /// Result of each message.
     pub(crate) results: Vec<Result<(), PublishError>>,
-    /// False if the broker may not have handled the messages that it did not confirm, because of a message before them.
+    /// True if every queue that responds has certainly received the messages, even the unconfirmed ones. False if they
+    /// may be stuck behind another message on the same channel; the rows are then sent again at once.
     pub(crate) is_routed: bool,
 }
 
@@ -52,7 +53,7 @@ pub(crate) struct PublicationResults {
     pub(crate) refused: Vec<i64>,
     /// Rows that are sent later: a lane did not confirm their timeout, or too many events of refused types wait already.
     pub(crate) postponed: Vec<i64>,
-    /// Rows with events that a queue did not accept, although all others have them.
+    /// Rows with events that one queue did not accept, while the other queues have received them.
     pub(crate) refused_events: Vec<RefusedRow>,
     /// Rows that have to be published again now.
     pub(crate) unpublished: Vec<i64>,
@@ -65,7 +66,8 @@ pub(crate) struct PublicationResults {
 }
 
 impl Publication {
-    /// Reduces the publication of a row to one of its events, which `number` selects.
+    /// Reduces the publication of a row to one of its events: that with the index `number`, modulo the number of
+    /// events.
     pub(crate) fn into_probe(mut self, number: usize) -> Self {
         let events = self.messages.len();
         if events > 1 {
@@ -79,20 +81,22 @@ impl Publication {
 }
 
 impl PublicationResults {
-    /// Adds a publication.
+    /// Sorts the rows of a sent publication into one of the lists, by the results of its messages. An error that is not
+    /// the fault of a queue concerns the connection, and becomes `failure`.
     pub(crate) fn add(&mut self, kind: RowKind, sent: SentPublication<'_>) {
-        let is_of_queue = |error: &PublishError| {
+        let is_queue_fault = |error: &PublishError| {
             matches!(error, PublishError::Unroutable(_) | PublishError::Refused | PublishError::Unconfirmed(_))
         };
         let errors = || sent.results.iter().filter_map(|result| result.as_ref().err());
-        if let Some(error) = errors().find(|error| !is_of_queue(error)) {
+        if let Some(error) = errors().find(|error| !is_queue_fault(error)) {
             self.failure = Some(error.clone());
             self.unpublished.extend(sent.rows);
             return;
         }
         let is_unconfirmed = errors().any(|error| matches!(error, PublishError::Unconfirmed(_)));
         if kind == RowKind::Timeouts && is_unconfirmed && !sent.is_routed {
-            // The next attempt shows whether its lane is at fault.
+            // The timeout shared its channel with other lanes, any of which may have blocked it. The next attempt uses
+            // a channel per lane (`timeout_sender.rs`), which shows whether its own lane is at fault.
             self.unpublished.extend(sent.rows);
             return;
         }
@@ -117,11 +121,14 @@ impl PublicationResults {
         }
     }
 
+    /// Notes which events of the row must stay in the outbox: all except those that were confirmed now. After a probe,
+    /// that includes the events that were not sent.
     fn add_refused_events(&mut self, sent: SentPublication<'_>) {
         let (first, events) = sent.probe.map_or((0, sent.messages.len()), |probe| (probe.place, probe.events));
         let is_accepted = |place: &usize| {
             place.checked_sub(first).and_then(|place| sent.results.get(place)).is_some_and(Result::is_ok)
         };
+        // `RefusedRow` counts places from 1, as SQL does.
         let places: Vec<i32> = (0..events).filter(|place| !is_accepted(place)).map(|place| place as i32 + 1).collect();
         let refused = sent.messages.iter().zip(&sent.results).find(|(_, result)| result.is_err());
         let event_type = refused.map_or(&sent.messages[0], |(message, _)| message).routing_key().to_owned();

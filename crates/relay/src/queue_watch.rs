@@ -6,8 +6,9 @@ use tokio_util::sync::CancellationToken;
 
 use crate::refused_events::RefusedEvents;
 
-/// Polls RabbitMQ's management API to learn whether the queues that refused events are still full or without nodes.
-/// This replaces test events, each of which would reach the healthy queues as a duplicate.
+/// Polls RabbitMQ's management API to learn whether the queues that refused events are still full, or their nodes still
+/// down. While they are, the relay hardly sends probes (single events that test a queue), because each probe reaches
+/// the healthy queues as a duplicate.
 pub(crate) struct QueueWatch {
     pub(crate) management: Arc<Management>,
     pub(crate) vhost: String,
@@ -22,20 +23,20 @@ impl QueueWatch {
         let watch = async {
             loop {
                 tokio::time::sleep(INTERVAL).await;
-                self.look().await;
+                self.poll().await;
             }
         };
         shutdown.run_until_cancelled(watch).await;
     }
 
-    async fn look(&self) {
+    async fn poll(&self) {
         let event_types = self.refused.with_types(|types| types.refused());
         if event_types.is_empty() {
             return;
         }
         let faults = match broker::event_queue_faults(&self.management, &self.vhost).await {
             Ok(faults) => faults,
-            // The relay then relies on its test events (`refused_types.rs`).
+            // Without the management API, the relay relies on its probes (`refused_types.rs`).
             Err(error) => return tracing::debug!(%error, "the queues of refused events cannot be watched"),
         };
         for event_type in event_types {

@@ -1,6 +1,8 @@
 //! SQL statements on events that a queue has not accepted. Their rows have the type of such an event in `refused_type`.
 //!
-//! Relays of earlier versions do not know this column, and send the rows again when their claim ends.
+//! A refused row has `claimed_until` set more than an hour ahead (`HELD`). During an upgrade, that keeps relays that
+//! ignore `refused_type` from sending the row again and again. `claim_refused_events` treats such a distant time as
+//! unclaimed.
 
 use std::time::Duration;
 
@@ -19,12 +21,12 @@ pub(crate) struct RefusedRow {
     pub(crate) places: Option<Vec<i32>>,
 }
 
-/// Time that the rows stay claimed beyond a usual claim, so that relays of earlier versions leave them alone.
+/// Time that is added to the lease of a refused row while it waits for its next attempt.
 const HELD: Duration = Duration::from_hours(1);
 
 /// Returns the types of the events that were not accepted.
 pub(crate) async fn refused_types(connection: &mut PgConnection) -> Result<Vec<String>, sqlx::Error> {
-    // Reads one row per type, however many there are.
+    // The recursion jumps from each type to the next larger one, so it reads one row per type, however many rows wait.
     let statement = "with recursive found as (
                          (select refused_type from outbox where refused_type is not null order by refused_type limit 1)
                          union all
@@ -34,7 +36,8 @@ pub(crate) async fn refused_types(connection: &mut PgConnection) -> Result<Vec<S
     sqlx::query_scalar(statement).fetch_all(connection).await
 }
 
-/// Keeps rows for a later attempt. Of rows with other events, only those that were not accepted remain.
+/// Marks rows as refused, for a later attempt. If some events of a row were accepted, they are removed from its list
+/// first, so that they are not sent twice.
 pub(crate) async fn keep(
     connection: &mut PgConnection,
     rows: &[RefusedRow],
@@ -56,7 +59,9 @@ pub(crate) async fn keep(
     sqlx::query(keep).bind(ids).bind(types).bind(milliseconds(lease + HELD)).execute(connection).await.map(drop)
 }
 
-/// Claims rows for another attempt. Rows whose claim ends within a lease are claimed by another relay.
+/// Claims rows for another attempt, until they contain `events_max` events. A row is free if its claim has expired, or
+/// ends more than one lease from now, as `keep` sets it. A claim that ends within one lease belongs to a relay that is
+/// sending the row at this moment.
 pub(crate) async fn claim_refused_events(
     connection: &mut PgConnection,
     attempt: &Attempt,

@@ -6,29 +6,34 @@ use retry::Policy;
 /// Types of events that a queue does not accept, with the next attempt for each.
 ///
 /// All events of a type go to the same queues. While one of these refuses them or does not respond, every new event is
-/// sent once, for the other queues, and then stays in the outbox. Now and then a single event is sent again. Once it is
-/// accepted, the others follow, twice as many after each success.
+/// sent once, for the other queues, and then stays in the outbox. Now and then a single event is sent again as a probe.
+/// Once a probe is accepted, the waiting events follow, twice as many after each success.
+///
+/// A type enters with `add` after a refusal, or with `load`. `next_attempt` begins an attempt, `record_found` notes the
+/// rows that were claimed for it, and `add` or `accept` records its result. The type is removed when an attempt finds
+/// no row.
 #[derive(Debug, Default)]
 pub(crate) struct RefusedTypes(BTreeMap<String, RefusedType>);
 
 #[derive(Debug)]
 struct RefusedType {
-    /// True until an event was accepted.
+    /// True from a refusal until an event is accepted. Afterwards the entry remains while the waiting events are sent.
     is_refused: bool,
     /// Number of consecutive refusals. Several refusals between two attempts count as one.
     refusals: u32,
     /// True from an attempt until its result.
-    is_tried: bool,
+    awaits_result: bool,
     /// Number of events for the next attempt.
     events_max: usize,
     next_at: Instant,
     tried_at: Instant,
-    /// Last row of the attempt before. The next one begins behind it, so that all rows take turns.
+    /// ID of the last row of the previous attempt. The next attempt begins after it, so that all rows take turns.
     after: i64,
+    /// True if a warning about the present refusal was logged.
     is_logged: bool,
     /// True if a queue of these events did not respond.
     is_silent: bool,
-    /// True while the management API shows that a queue of these events is full or without nodes.
+    /// True while the management API shows that a queue of these events is full, or that its nodes are down.
     is_blocked: bool,
 }
 
@@ -71,12 +76,13 @@ impl RefusedTypes {
         }
     }
 
-    /// Records that an event was refused. Returns true if that is to be logged: once, when a second attempt fails.
+    /// Records that an event was refused. Returns true if the caller is to log a warning. That happens once, at the
+    /// second failed attempt, because a single refusal may be over at once.
     pub(crate) fn add(&mut self, event_type: &str, now: Instant) -> bool {
         let new = || RefusedType {
             is_refused: false,
             refusals: 0,
-            is_tried: true,
+            awaits_result: true,
             events_max: 1,
             next_at: now,
             tried_at: now,
@@ -86,20 +92,21 @@ impl RefusedTypes {
             is_blocked: false,
         };
         let refused = self.0.entry(event_type.to_owned()).or_insert_with(new);
-        if std::mem::take(&mut refused.is_tried) || !refused.is_refused {
+        if std::mem::take(&mut refused.awaits_result) || !refused.is_refused {
             refused.refusals += 1;
             refused.next_at = now + PROBES.nominal(refused.refusals);
         }
         (refused.is_refused, refused.events_max) = (true, 1);
-        let is_news = refused.refusals > 1 && !refused.is_logged;
-        refused.is_logged |= is_news;
-        is_news
+        let must_log = refused.refusals > 1 && !refused.is_logged;
+        refused.is_logged |= must_log;
+        must_log
     }
 
-    /// Records that this number of events was accepted, and none refused. Returns true if the refusal was logged.
+    /// Records that this number of events was accepted, and none refused. Returns true if a warning about the refusal
+    /// had been logged, so that the caller logs the recovery.
     pub(crate) fn accept(&mut self, event_type: &str, events: usize, now: Instant) -> bool {
         let Some(refused) = self.0.get_mut(event_type) else { return false };
-        (refused.is_refused, refused.refusals, refused.is_tried, refused.next_at) = (false, 0, false, now);
+        (refused.is_refused, refused.refusals, refused.awaits_result, refused.next_at) = (false, 0, false, now);
         (refused.is_silent, refused.is_blocked) = (false, false);
         refused.events_max = (events * 2).min(EVENTS_MAX);
         std::mem::take(&mut refused.is_logged)
@@ -123,8 +130,9 @@ impl RefusedTypes {
         refused.map(|(event_type, _)| event_type.clone()).collect()
     }
 
-    /// Records whether a queue of these events is known to accept none. Attempts wait while it is so, and one follows
-    /// at once when it is over. Returns true if the refusal is to be logged.
+    /// Records whether the management API shows a queue of this type that accepts no events. While it does, attempts
+    /// are `BLOCKED_INTERVAL` apart; when the queue recovers, an attempt is due at once. Returns true if the caller is
+    /// to log a warning, because the queue is blocked and none was logged yet.
     pub(crate) fn set_blocked(&mut self, event_type: &str, is_blocked: bool, now: Instant) -> bool {
         let Some(refused) = self.0.get_mut(event_type).filter(|refused| refused.is_refused) else { return false };
         let was_blocked = std::mem::replace(&mut refused.is_blocked, is_blocked);
@@ -145,7 +153,7 @@ impl RefusedTypes {
     /// follows soon.
     pub(crate) fn next_attempt(&mut self, now: Instant) -> Option<Attempt> {
         let (event_type, refused) = self.0.iter_mut().find(|(_, refused)| refused.next_at <= now)?;
-        (refused.is_tried, refused.tried_at) = (true, now);
+        (refused.awaits_result, refused.tried_at) = (true, now);
         refused.next_at = now + PROBES.initial;
         Some(Attempt {
             event_type: event_type.clone(),

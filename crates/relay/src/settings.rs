@@ -13,15 +13,16 @@ pub struct RelaySettings {
     pub event_source: String,
     /// Maximum time that the broker may take to confirm a message. It must be shorter than the lease.
     pub confirm_timeout: Duration,
-    /// Time after which a claim expires. Its relay is then presumed dead, and another relay sends the same rows. Orders
-    /// that are due before that can close late.
+    /// Time after which a claim expires. Its relay is then presumed dead, and another relay sends the same rows. If a
+    /// relay dies, claimed orders that are due before the lease ends can therefore close late.
     pub lease: Duration,
     /// Maximum number of timeouts that are claimed at a time.
     pub claim_orders_max: usize,
     /// Time after which a database connection that does not answer counts as dead. It must be longer than the
     /// connection's statement timeout.
     pub answer_timeout: Duration,
-    /// True if the deployment watches. The order of each timeout is then recorded before its row is deleted.
+    /// True during a watch, in which Overdue changes no orders. Before the relay deletes the row of a timeout, it then
+    /// notes in `watched_orders` that the order has had one.
     pub is_watching: bool,
 }
 

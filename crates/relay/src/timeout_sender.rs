@@ -12,11 +12,12 @@ pub(crate) struct TimeoutSender {
     separate: SeparatePublisher,
     /// Maximum time that the broker may take to confirm a batch.
     confirm_timeout: Duration,
-    /// Maximum wait for the lanes while one of them does not respond; `None` if all do.
+    /// Maximum wait for confirms while each lane has a channel of its own. `None` means that all lanes respond, and
+    /// share the channel of `publisher`.
     short_timeout: Option<Duration>,
 }
 
-/// First wait for the lanes while one does not respond, because the next batch waits meanwhile.
+/// Initial value of `short_timeout`. It is short, because the next batch waits for the lane that does not respond.
 const SHORT_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl TimeoutSender {
@@ -24,6 +25,9 @@ impl TimeoutSender {
         Self { publisher, separate, confirm_timeout, short_timeout: None }
     }
 
+    /// Returns the result of each message with its flag `is_routed` (`SentMessage`). The flag is false on the shared
+    /// channel, where a message may be stuck behind that of another lane. An unconfirmed message switches to a channel
+    /// per lane, and a batch without one switches back.
     pub(crate) async fn publish(&mut self, messages: &[OutgoingMessage]) -> Vec<SentMessage> {
         let is_unconfirmed = |(result, _): &SentMessage| matches!(result, Err(PublishError::Unconfirmed(_)));
         let Some(limit) = self.short_timeout else {
@@ -36,7 +40,7 @@ impl TimeoutSender {
         self.short_timeout = match sent.iter().any(is_unconfirmed) {
             false => None,
             true if sent.iter().any(|(result, _)| result.is_ok()) => Some(SHORT_TIMEOUT),
-            // The broker may only be slow.
+            // No lane has confirmed, so the whole broker may be slow, and the next batch gets more time.
             true => Some(limit * 2),
         }
         .map(|limit| limit.min(self.confirm_timeout));

@@ -17,7 +17,7 @@ struct Limit {
     paused_until: Mutex<Option<Instant>>,
 }
 
-/// Subject (an order, a timer) and description of what happened to it.
+/// Entry of the trail: the ID of an order or timer, and a description of what was sent for it.
 pub(crate) type TrailEntry = (String, String);
 
 const ENTRIES_PER_SECOND: NonZeroU32 = NonZeroU32::new(100).unwrap();

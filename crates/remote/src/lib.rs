@@ -2,7 +2,7 @@
 //! database of the shop. Begin with [`RemoteStore`], which keeps Overdue's table and the shop in agreement; `Shop` is
 //! the interface to the shop. `service` implements it by the contract `orders/1`, which
 //! `docs/order-service.openapi.json` describes, and `tables` by the SQL of a shop file. `search` finds orders in
-//! tables, and `upcoming_orders` those of a service that need a reminder.
+//! tables, and `upcoming_orders` finds the orders of a service that need a reminder.
 
 mod missed_orders;
 mod reconcile;

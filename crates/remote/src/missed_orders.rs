@@ -12,11 +12,14 @@ pub(crate) struct MissedOrders(Mutex<Position>);
 
 #[derive(Clone, Default)]
 struct Position {
+    /// End of the last page. `None` means that the next page is the first.
     after: Option<PageCursor>,
+    /// End of the pause after a complete scan.
     not_before: Option<Instant>,
 }
 
-/// Time after its deadline during which an order is left to its message and to the sweep pages of the shop.
+/// Time after its deadline before an order counts as missed. Until then, its message or the sweep, which lists the
+/// overdue orders at the shop, is expected to settle it.
 const GRACE: Duration = Duration::from_mins(2);
 
 /// Pause between two complete scans.

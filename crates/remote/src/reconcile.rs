@@ -1,4 +1,6 @@
-//! Resolves differences between Overdue's table and the shop.
+//! Resolves differences between the status of orders in Overdue's table (`kept`, `local`) and at the shop (`reported`,
+//! `remote`). They arise when the shop changes an order itself, or when a process dies between a change at the shop and
+//! its record in Overdue's table. `RemoteStore` calls `agree` with every load.
 
 use std::collections::HashMap;
 
@@ -15,7 +17,8 @@ type Replies = HashMap<OrderId, ItemReply<LoadedOrder>>;
 pub(crate) struct Reconciler<'a> {
     pub(crate) shop: &'a dyn Shop,
     pub(crate) table: &'a RemoteOrderTable,
-    /// `None` if the shop remembers which closes Overdue has made.
+    /// Overdue's notes of the closes that it has begun in the shop's tables. `None` if the shop is a service, which
+    /// remembers Overdue's closes itself, by their idempotency keys.
     pub(crate) begun: Option<&'a BegunCloses>,
 }
 
@@ -27,6 +30,9 @@ impl Reconciler<'_> {
         reported: &HashMap<OrderId, ReportedOrder>,
         kept: &HashMap<OrderId, LoadedOrder>,
     ) -> Result<Replies, StoreError> {
+        // `closed` and `ended` are pending in Overdue's table, while the shop has closed them, or paid or cancelled
+        // them. `ended_locally` have ended in Overdue's table and have another status at the shop. `pending` are
+        // pending in both.
         let (mut closed, mut ended, mut ended_locally, mut pending) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
         for (id, facts) in reported {
             let Some(local) = kept.get(id).map(|kept| kept.facts.status) else { continue };
@@ -39,26 +45,27 @@ impl Reconciler<'_> {
             }
         }
         if let Some(begun) = self.begun {
-            let open = reported.iter().filter(|(_, facts)| facts.status != OrderStatus::Closed);
-            begun.forget_failed(&open.map(|(id, _)| id).collect::<Vec<_>>()).await?;
+            let not_closed = reported.iter().filter(|(_, facts)| facts.status != OrderStatus::Closed);
+            begun.forget_failed(&not_closed.map(|(id, _)| id).collect::<Vec<_>>()).await?;
         }
-        let mut left = self.record_own_closes(&closed, reported).await?;
-        left.extend(self.closed_before(&pending).await?);
+        let mut replies = self.record_own_closes(&closed, reported).await?;
+        replies.extend(self.reject_reopened(&pending).await?);
         self.table.set_statuses(&ended, "status reported by the shop").await?;
         if !ended_locally.is_empty() {
-            left.extend(self.reload_ended(&ended_locally, kept).await?);
+            replies.extend(self.reload_ended(&ended_locally, kept).await?);
         }
-        Ok(left)
+        Ok(replies)
     }
 
-    /// Handles orders that have ended in Overdue's table, but had not at the shop when they were loaded. They may have
-    /// ended since, so their state is loaded again and counts.
+    /// Handles orders that have ended in Overdue's table, but had another status at the shop. The shop's report may be
+    /// older than Overdue's row, so the orders are loaded from the shop again. If the difference remains, Overdue's
+    /// table takes the shop's status, with the exceptions below.
     async fn reload_ended(&self, ids: &[OrderId], kept: &HashMap<OrderId, LoadedOrder>) -> Result<Replies, StoreError> {
-        let (_, mut again) = self.shop.load(ids).await?;
-        let (mut others, mut pending, mut left) = (Vec::new(), Vec::new(), HashMap::new());
+        let (_, mut reloaded) = self.shop.load(ids).await?;
+        let (mut status_changes, mut pending, mut replies) = (Vec::new(), Vec::new(), HashMap::new());
         for id in ids {
             let Some(local) = kept.get(id).map(|kept| kept.facts.status) else { continue };
-            match again.remove(id) {
+            match reloaded.remove(id) {
                 Some(Ok(LoadResult::Order(facts))) if agrees(local, facts.status) => {}
                 // Some shops accept the payment of an order that Overdue has closed. It stays closed here, so that an
                 // operator decides about its payment.
@@ -67,41 +74,44 @@ impl Reconciler<'_> {
                 Some(Ok(LoadResult::Order(facts))) if facts.status == OrderStatus::Pending => {
                     pending.push(close_request(id, &facts));
                 }
-                Some(Ok(LoadResult::Order(facts))) => others.push((id.clone(), local, facts.status)),
-                verdict => drop(left.insert(id.clone(), reply_to_load(verdict))),
+                Some(Ok(LoadResult::Order(facts))) => status_changes.push((id.clone(), local, facts.status)),
+                verdict => drop(replies.insert(id.clone(), reply_to_load(verdict))),
             }
         }
-        left.extend(self.closed_before(&pending).await?);
-        // The payment in Overdue's table would pay the order again, with the same key, each time the order is handled.
+        replies.extend(self.reject_reopened(&pending).await?);
+        // An order that is paid in Overdue's table and pending at the shop goes to an operator. If it were reopened,
+        // Overdue would report its stored payment to the shop again, with the same idempotency key, each time it
+        // handles the order.
         for (id, transaction) in self.table.paying_transactions(pending.iter().map(|closing| &closing.id)).await? {
             let why =
                 format!("the order was paid by {transaction} and is pending again: set it to paid, or to cancelled");
-            left.insert(id, ItemReply::Refused(why));
+            replies.insert(id, ItemReply::Refused(why));
         }
-        let opened = pending.into_iter().filter(|closing| !left.contains_key(&closing.id));
-        others.extend(opened.filter_map(|closing| {
+        let reopened = pending.into_iter().filter(|closing| !replies.contains_key(&closing.id));
+        status_changes.extend(reopened.filter_map(|closing| {
             let local = kept.get(&closing.id)?.facts.status;
             Some((closing.id, local, OrderStatus::Pending))
         }));
-        self.table.set_statuses(&others, "status reported by the shop after a reload").await?;
-        Ok(left)
+        self.table.set_statuses(&status_changes, "status reported by the shop after a reload").await?;
+        Ok(replies)
     }
 
-    /// Returns replies for pending orders that have already been closed on the same deadline, because the shop would
-    /// answer a second close with the result of the first. Another process may have closed them just now, so their
-    /// state is loaded again.
-    async fn closed_before(&self, pending: &[CloseRequest]) -> Result<Replies, StoreError> {
-        let mut left = HashMap::new();
+    /// Finds pending orders that Overdue has closed before at the same deadline, and returns replies that keep them
+    /// from being closed now. A second close would have the same idempotency key, so the shop's service would repeat
+    /// its first result and change nothing. Each order is loaded again first, because another process may have closed
+    /// it just now; if it is still pending, the shop has reopened it, and an operator must act.
+    async fn reject_reopened(&self, pending: &[CloseRequest]) -> Result<Replies, StoreError> {
+        let mut replies = HashMap::new();
         if self.begun.is_some() {
-            return Ok(left);
+            return Ok(replies);
         }
-        let made: Vec<OrderId> = self.table.recorded_closes(pending).await?.into_iter().collect();
-        if made.is_empty() {
-            return Ok(left);
+        let closed_before: Vec<OrderId> = self.table.recorded_closes(pending).await?.into_iter().collect();
+        if closed_before.is_empty() {
+            return Ok(replies);
         }
-        let (_, mut again) = self.shop.load(&made).await?;
-        for closing in pending.iter().filter(|closing| made.contains(&closing.id)) {
-            let reply = match again.remove(&closing.id) {
+        let (_, mut reloaded) = self.shop.load(&closed_before).await?;
+        for closing in pending.iter().filter(|closing| closed_before.contains(&closing.id)) {
+            let reply = match reloaded.remove(&closing.id) {
                 Some(Ok(LoadResult::Order(facts)))
                     if facts.status == OrderStatus::Pending && facts.deadline == closing.deadline =>
                 {
@@ -111,21 +121,22 @@ impl Reconciler<'_> {
                 }
                 verdict => reply_to_load(verdict),
             };
-            left.insert(closing.id.clone(), reply);
+            replies.insert(closing.id.clone(), reply);
         }
-        Ok(left)
+        Ok(replies)
     }
 
-    /// Handles orders that the shop has closed, but Overdue's table has not. The close may have been Overdue's own, if
-    /// a process died before it recorded it.
+    /// Handles orders that are closed at the shop, but pending in Overdue's table. Either Overdue closed the order and
+    /// its process died before recording that, or the shop closed it. The first case is recorded as a close, and the
+    /// second as a cancellation. Orders whose case is still unknown get a reply.
     async fn record_own_closes(
         &self,
         ids: &[OrderId],
         reported: &HashMap<OrderId, ReportedOrder>,
     ) -> Result<Replies, StoreError> {
-        let mut left = HashMap::new();
+        let mut replies = HashMap::new();
         if ids.is_empty() {
-            return Ok(left);
+            return Ok(replies);
         }
         let by = Actor::on_timeout("worker");
         let closings: Vec<CloseRequest> = ids.iter().map(|id| close_request(id, &reported[id])).collect();
@@ -134,9 +145,9 @@ impl Reconciler<'_> {
             let begun = begun.begun(ids).await?;
             for closing in closings {
                 match begun.get(&closing.id) {
-                    // The process that makes the attempt knows who closed the order.
+                    // Another process may still be closing the order, and will record the result itself.
                     Some(BegunClose { may_run: true, .. }) => {
-                        left.insert(closing.id.clone(), ItemReply::Later(UNANSWERED));
+                        replies.insert(closing.id.clone(), ItemReply::Later(UNANSWERED));
                     }
                     Some(BegunClose { deadline, .. }) => {
                         by_overdue.push(CloseRequest { deadline: *deadline, ..closing })
@@ -145,21 +156,21 @@ impl Reconciler<'_> {
                 }
             }
         } else {
-            // Repeating the close with the same key shows whose it was. Without a result, the order is handled again
-            // later.
+            // The close is repeated with the same idempotency key: the service returns `Done` if the close was
+            // Overdue's, and `Changed` otherwise. Without a result, the order is handled again later.
             let settled = self.shop.close(&closings, &by).await?;
             for closing in closings {
                 match settled.verdicts.get(&closing.id) {
                     Some(Ok(Outcome::Done(_))) => by_overdue.push(closing),
                     Some(Ok(Outcome::Changed)) => by_shop.push(closing),
-                    verdict => drop(left.insert(closing.id.clone(), reply_to_close(verdict))),
+                    verdict => drop(replies.insert(closing.id.clone(), reply_to_close(verdict))),
                 }
             }
             partial_failure = settled.partial_failure;
         }
         for (id, item) in self.table.record_closes(&by_overdue, &by, None).await?.items {
             if !matches!(item, ItemReply::Done(_)) {
-                left.insert(id, ItemReply::Later(UNANSWERED));
+                replies.insert(id, ItemReply::Later(UNANSWERED));
             }
         }
         let by_shop: Vec<_> =
@@ -167,15 +178,16 @@ impl Reconciler<'_> {
         self.table.set_statuses(&by_shop, "closed by the shop").await?;
         if let Some(begun) = self.begun {
             let recorded =
-                by_overdue.iter().map(|closing| &closing.id).filter(|id| !left.contains_key(id)).collect::<Vec<_>>();
+                by_overdue.iter().map(|closing| &closing.id).filter(|id| !replies.contains_key(id)).collect::<Vec<_>>();
             settle_begun(self.shop, begun, &recorded).await?;
         }
-        partial_failure.map_or(Ok(left), Err)
+        partial_failure.map_or(Ok(replies), Err)
     }
 }
 
-/// Notes that these closes are recorded. Their trades are read once more later if the shop can begin payments
-/// meanwhile.
+/// Ends the notes of begun closes for orders whose close is now in Overdue's table. If a customer can begin a payment
+/// during a close, the notes are kept as finished instead of deleted, so that `search/pending_orders.rs` loads the
+/// trades of these orders once more a minute later.
 pub(crate) async fn settle_begun(
     shop: &dyn Shop,
     begun: &BegunCloses,

@@ -41,9 +41,10 @@ impl RemoteStore {
         Self { shop, table, begun, unclear: UnclearOrders::default(), missed: MissedOrders::default() }
     }
 
-    /// Records the state of orders in Overdue's table, and returns the rows with all times converted to the shop's
-    /// clock.
-    async fn record(
+    /// Writes the reported orders into Overdue's table, and returns its rows for them, with their payments. `time` is
+    /// the shop's time. The `not_found_at` of payments is converted to the shop's clock, because the worker compares it
+    /// with that time.
+    async fn update_copies(
         &self,
         reported: &HashMap<OrderId, ReportedOrder>,
         time: ServerTime,
@@ -56,12 +57,12 @@ impl RemoteStore {
         self.table.upsert(&orders).await?;
         let ids: Vec<OrderId> = reported.keys().cloned().collect();
         let kept = self.table.store().load(&ids, gateway).await?;
-        let ahead = time.now() - kept.time.now();
+        let shop_clock_ahead = time.now() - kept.time.now();
         let mut loaded = HashMap::with_capacity(ids.len());
         for (id, item) in kept.items {
             let ItemReply::Done(mut order) = item else { continue };
             for payment in &mut order.facts.payments {
-                payment.not_found_at = payment.not_found_at.map(|at| at + ahead);
+                payment.not_found_at = payment.not_found_at.map(|at| at + shop_clock_ahead);
             }
             loaded.insert(id, order);
         }
@@ -74,6 +75,7 @@ impl RemoteStore {
             Ok(Settled { verdicts, .. }) => {
                 self.unclear.add(ids.iter().filter(|id| !matches!(verdicts.get(id), Some(Ok(_)))));
             }
+            // A call that fails because of the settings has changed no order.
             Err(StoreError::Misconfigured(_)) => {}
             Err(_) => self.unclear.add(ids.iter()),
         }
@@ -106,17 +108,18 @@ impl OrderStore for RemoteStore {
                 }
             }
         }
-        // Orders that close together with these are recorded, but not returned.
-        let mut others = Vec::new();
+        // The remaining verdicts are about orders that were not requested, but close together with a requested one.
+        // They are written into Overdue's table, but not returned.
+        let mut group_members = Vec::new();
         for (id, verdict) in verdicts {
             if let Ok(LoadResult::Order(facts)) = verdict {
-                others.push(id.clone());
+                group_members.push(id.clone());
                 reported.insert(id, facts);
             }
         }
-        let kept = self.record(&reported, time, gateway).await?;
+        let kept = self.update_copies(&reported, time, gateway).await?;
         let reconciler = Reconciler { shop: &*self.shop, table: &self.table, begun: self.begun.as_ref() };
-        let left = reconciler.agree(&reported, &kept).await?;
+        let unresolved = reconciler.agree(&reported, &kept).await?;
         // Orders that no longer exist at the shop must not stay open in Overdue's table.
         self.table.set_statuses(&gone, "the order has disappeared from the shop").await?;
         for (id, mut loaded) in kept {
@@ -125,8 +128,8 @@ impl OrderStore for RemoteStore {
             loaded.revision = Some(facts.revision.clone());
             items.insert(id, ItemReply::Done(loaded));
         }
-        items.extend(left);
-        for id in others {
+        items.extend(unresolved);
+        for id in group_members {
             items.remove(&id);
         }
         Ok(Reply { time, items })
@@ -160,7 +163,8 @@ impl OrderStore for RemoteStore {
     }
 
     async fn is_paid_after_close(&self, id: &OrderId) -> Result<bool, StoreError> {
-        // A service of the shop decides itself whether it accepts a late payment.
+        // Only a shop's tables, for which `begun` is set, need this test. A service decides itself whether it accepts a
+        // late payment.
         Ok(self.begun.is_some() && self.status_at_shop(id).await? == Some(OrderStatus::Paid))
     }
 
@@ -182,6 +186,7 @@ impl OrderStore for RemoteStore {
 
     async fn ended_with_open_payments(&self, orders_max: usize) -> Result<Vec<OrderId>, StoreError> {
         let mut found = self.table.store().ended_with_open_payments(orders_max).await?;
+        // The sweep loads every order that is returned here, so missed orders are added to get them loaded too.
         found.extend(self.missed.next(&self.table, orders_max / 4).await?);
         Ok(found)
     }

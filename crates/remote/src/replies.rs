@@ -42,7 +42,8 @@ pub fn reply_to_load<T>(verdict: Option<Result<LoadResult, NoVerdict>>) -> ItemR
     }
 }
 
-/// Returns the reply for a result that the caller has not handled. An unexpected success counts as a change.
+/// Returns the reply for a result of a close or a payment. Callers handle the successes that they expect beforehand;
+/// any other success becomes `Changed`, so that the order is loaded again.
 pub(crate) fn reply_to<T>(verdict: &Result<Outcome, NoVerdict>) -> ItemReply<T> {
     match verdict {
         Err(why) => no_verdict(why),

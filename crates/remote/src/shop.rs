@@ -22,13 +22,16 @@ pub trait Shop: Send + Sync + 'static {
     /// is unknown.
     async fn close(&self, closings: &[CloseRequest], by: &Actor) -> Result<Settled, StoreError>;
 
-    /// Reports payments to the shop, and returns how each has found its order. The orders in `revivable` also become
-    /// paid if Overdue has closed them and their stock is available. A shop that cannot revive orders finds such
-    /// payments late. After an error the result is unknown.
+    /// Reports payments to the shop. The outcome per order shows whether the payment has paid it (`Done`), or came
+    /// after it had ended (`Late`) or had been paid (`Twice`).
+    ///
+    /// The orders in `revivable` also become paid if Overdue has closed them and their stock is available. A shop that
+    /// cannot revive orders returns `Late` for them. After an error the result is unknown.
     async fn pay(&self, payments: &[Payment], revivable: &HashSet<OrderId>, by: &Actor) -> Result<Settled, StoreError>;
 
-    /// Returns true if the shop remembers the idempotency keys of closes. It then returns the result of the first close
-    /// again. Otherwise Overdue remembers which closes it has begun.
+    /// Returns true if the shop stores the idempotency keys of closes, and so answers a repeated close with the result
+    /// of the first. Otherwise Overdue records each close before it begins (`store::BegunCloses`), so that it
+    /// recognises its own closes after a crash.
     fn remembers_closes(&self) -> bool;
 
     /// Returns true if [`Shop::pay`] can record a payment that the shop has missed.
@@ -42,12 +45,14 @@ pub trait Shop: Send + Sync + 'static {
         false
     }
 
-    /// Adds requests for the other orders of each group that closes together.
+    /// Returns these requests, and further ones for orders that must close together with them, because they share a
+    /// trade.
     fn with_groups(&self, closings: &[CloseRequest]) -> Vec<CloseRequest> {
         closings.to_vec()
     }
 
-    /// Reports unpaid trades to the shop, which may be interested in them. Decisions do not depend on that.
+    /// Passes on to the shop what gateways have reported about unpaid trades. This is only information: no decision
+    /// depends on whether it arrives.
     fn note(self: Arc<Self>, _notes: &[TradeNote]) {}
 
     /// Checks that the shop can be used. Returns its time.
@@ -70,8 +75,8 @@ pub struct Settled {
     pub now: OffsetDateTime,
     /// Result per order.
     pub verdicts: Verdicts<Outcome>,
-    /// Failure of a part of the orders, for which fewer should be settled at a time. The caller records the other
-    /// results before it returns this error.
+    /// Error of a call that failed while calls for other orders succeeded. The caller records the results in `verdicts`
+    /// and then returns this error, so that the remaining orders are retried in smaller batches.
     pub partial_failure: Option<StoreError>,
 }
 
@@ -119,7 +124,8 @@ pub struct ReportedOrder {
 /// Result of settling an order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
-    /// The order was settled with this key, now or before, at this time if the shop reports it.
+    /// The order was closed or paid, by this request or by an earlier one with the same idempotency key. The value is
+    /// the time of the change, if the shop reports it.
     Done(Option<OffsetDateTime>),
     /// The order has changed, so nothing was done.
     Changed,
@@ -129,7 +135,7 @@ pub enum Outcome {
     Twice,
     /// Something locks the order, as the text describes. Nothing was done.
     Locked(String),
-    /// The shop will never do this, for the reason in the text.
+    /// The shop rejects the close or payment for good, for the reason in the text.
     Refused(String),
     /// The order does not exist.
     Unknown,

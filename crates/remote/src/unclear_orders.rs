@@ -5,7 +5,8 @@ use order::OrderId;
 use store::CloseRequest;
 
 /// Orders whose last close or payment at the shop has an unknown result, for example after a timeout. `RemoteStore`
-/// loads them from the shop before it closes them.
+/// adds them after such a call. Before the next close it finds them with `among`, loads them from the shop to see
+/// whether the call took effect, and removes them.
 #[derive(Default)]
 pub(crate) struct UnclearOrders(Mutex<HashSet<OrderId>>);
 
@@ -43,7 +44,7 @@ impl UnclearOrders {
 mod tests {
     use super::*;
 
-    /// Comparing each of these IDs with each would take minutes.
+    /// `remove` must take linear time: comparing each of these IDs with every other would take minutes.
     #[test]
     fn as_many_orders_as_fit_are_removed_at_once() {
         let ids: Vec<OrderId> = (0..ORDERS_MAX).map(|id| OrderId::new(&format!("{id:0128}")).unwrap()).collect();

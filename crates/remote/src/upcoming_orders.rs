@@ -9,22 +9,25 @@ use trace::Throttle;
 
 use crate::{RemoteStore, ShopService};
 
-/// `UpcomingOrders` records the orders of a shop's service before their reminders are due. Without it, Overdue first
-/// sees an order at its deadline.
+/// `UpcomingOrders` regularly lists the orders of a shop's service that are due soon, and copies them into Overdue's
+/// database, where reminders are found. Without it, Overdue would first see an order at its deadline, which is too late
+/// for a reminder.
 pub struct UpcomingOrders {
     service: Arc<ShopService>,
     store: RemoteStore,
-    record: ShopSearch,
+    /// Overdue's copy of the orders, with which the listed orders are compared.
+    copies: ShopSearch,
     /// Time from the first reminder to the deadline.
     remind_before: Duration,
 }
 
-/// Minimum pause between two lists, and the pause as a multiple of the time that a list took.
+/// Minimum pause between two listings.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
+/// Pause after a listing, as a multiple of the time that it took. It limits the load on the shop's service.
 const REST_FACTOR: u32 = 20;
 
-/// Time by which a list reaches beyond the pause after it. If this process dies, the recorded orders then suffice until
-/// another one has taken over the sweep.
+/// Extra time by which a listing looks ahead. If this process dies, the copied orders then suffice until another
+/// process has taken over the sweep.
 const MARGIN: Duration = Duration::from_mins(1);
 
 /// Maximum number of orders that are compared with their rows at a time.
@@ -35,7 +38,7 @@ impl UpcomingOrders {
     #[must_use]
     pub fn new(service: Arc<ShopService>, client: &Client, remind_before: Duration) -> Self {
         let store = RemoteStore::new(service.clone(), RemoteOrderTable::new(client.clone()));
-        Self { service, store, record: ShopSearch::new(client.clone()), remind_before }
+        Self { service, store, copies: ShopSearch::new(client.clone()), remind_before }
     }
 
     /// Lists the orders again and again while `is_leader` returns true.
@@ -43,6 +46,8 @@ impl UpcomingOrders {
         let (mut pause, warnings) = (PAUSE_MIN, Throttle::default());
         loop {
             if is_leader() {
+                // The listing must include every order whose first reminder is due before the next listing. The pause
+                // counts twice, because the next one may be longer.
                 pause = match self.record_due_within(self.remind_before + pause * 2 + MARGIN).await {
                     Ok(took) => PAUSE_MIN.max(took * REST_FACTOR),
                     Err(error) => {
@@ -57,7 +62,8 @@ impl UpcomingOrders {
         }
     }
 
-    /// Loads the orders that are new or have another deadline, which records them. Returns how long the list took.
+    /// Lists the orders that are due within `time`, and loads those that are new or have another deadline.
+    /// `RemoteStore` writes each order that it loads into Overdue's copy. Returns how long the listing took.
     async fn record_due_within(&self, time: Duration) -> Result<Duration, StoreError> {
         let begun = Instant::now();
         let without_pages = || StoreError::Misconfigured("the shop's service lacks the feature `overdue`".to_owned());
@@ -65,7 +71,7 @@ impl UpcomingOrders {
         let (took, now) = (begun.elapsed(), OffsetDateTime::now_utc());
         listed.retain(|order| !order.deadline.is_past(now));
         for part in listed.chunks(ORDERS_MAX) {
-            let known = self.record.known(&part.iter().map(|order| &order.id).collect::<Vec<_>>()).await?;
+            let known = self.copies.known(&part.iter().map(|order| &order.id).collect::<Vec<_>>()).await?;
             let changed =
                 part.iter().filter(|order| known.get(&order.id) != Some(&(OrderStatus::Pending, order.deadline)));
             let changed: Vec<OrderId> = changed.map(|order| order.id.clone()).collect();

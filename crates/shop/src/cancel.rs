@@ -18,7 +18,8 @@ pub async fn cancel(connection: &mut PgConnection, id: &OrderId) -> Result<(), O
 
 /// Cancels an order in the caller's transaction.
 pub async fn cancel_in(transaction: &mut PgConnection, id: &OrderId) -> Result<(), OrderError> {
-    // The count is a guard: `orders` may be a view over a shop's table that shows an ID twice.
+    // `orders` may be a view over a shop's table that shows an ID twice. The count in the statement ensures that
+    // nothing is changed then, and `refusal` reports the reason.
     let cancelled = sqlx::query(
         "update orders set status = 'cancelled'
          where id = $1 and status = 'pending' and 1 = (select count(*) from orders where id = $1)",

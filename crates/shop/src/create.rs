@@ -69,7 +69,7 @@ pub async fn create_in(
     if new.amount_minor < 0 || !is_currency(&new.currency) {
         return Err(OrderError::BadAmount);
     }
-    // Gateways accept no payment of zero, so such an order would never be paid.
+    // Gateways accept no payment of zero, so such an order would never be paid. The name `none` stands for no gateway.
     if new.amount_minor == 0 && new.gateway.as_deref().is_some_and(|gateway| gateway != "none") {
         return Err(OrderError::NothingToPay);
     }
@@ -102,6 +102,7 @@ async fn check_currency(transaction: &mut PgConnection, new: &NewOrder) -> Resul
     if new.currency == "CNY" || new.amount_minor == 0 {
         return Ok(());
     }
+    // The column `currencies` is a regular expression for the currencies that a gateway accepts.
     let refusing_gateway: Option<String> =
         sqlx::query_scalar("select name from gateways where is_default and $1 !~ currencies")
             .bind(&new.currency)

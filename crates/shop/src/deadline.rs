@@ -80,6 +80,7 @@ pub async fn make_due_in(
 ) -> Result<(), OrderError> {
     let (deadline, now) = lock_pending(transaction, id).await?;
     let reason = format!("to be closed at once (was due {deadline}): {reason}");
+    // A deadline that has passed stays as it is, and only the request is logged.
     let due = if deadline.is_past(now) {
         log(transaction, id, Some(OrderStatus::Pending), OrderStatus::Pending, &reason, operator).await?;
         deadline
@@ -100,8 +101,9 @@ pub(crate) fn timeout_us(payment_timeout: Duration) -> Result<i64, OrderError> {
 
 /// Locks a pending order. Returns its deadline and the database's time.
 async fn lock_pending(transaction: &mut PgConnection, id: &OrderId) -> Result<(Deadline, OffsetDateTime), OrderError> {
-    // The count is a guard: `orders` may be a view over a shop's table that shows an ID twice. The deadline is limited
-    // to the years 2000 to 9000, because such a table may have `infinity`.
+    // `orders` may be a view over a shop's table that shows an ID twice, and the count ensures that no row is found
+    // then. The deadline is limited to the years 2000 to 9000, because such a table may have `infinity`, which
+    // `OffsetDateTime` cannot hold.
     let row: Option<(OffsetDateTime, OffsetDateTime)> = sqlx::query_as(
         "select greatest(least(payment_deadline, '9000-01-01Z'), '2000-01-01Z'), clock_timestamp()
          from orders

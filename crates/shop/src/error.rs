@@ -73,7 +73,7 @@ pub enum OrderError {
         /// Status of the order.
         status: OrderStatus,
     },
-    /// The order has a further status of the shop, which does not stand for a pending order.
+    /// The order has a status that only the shop uses, such as `shipped`.
     #[error("order {id} is {status:?}, and not pending")]
     OtherStatus {
         /// ID of the order.
@@ -148,7 +148,8 @@ pub enum OrderError {
 }
 
 impl OrderError {
-    /// Returns the error to report if orders are in a service of the shop.
+    /// Replaces `Unknown` with `Unseen`. Call it if orders are in a service of the shop, because an order may then
+    /// exist without a row in this database.
     #[must_use]
     pub fn for_remote_orders(self) -> Self {
         match self {
@@ -168,7 +169,8 @@ pub(crate) fn has_code(error: &sqlx::Error, code: &str) -> bool {
     error.as_database_error().and_then(|error| error.code()).is_some_and(|found| found == code)
 }
 
-/// Returns the reason why a change found no pending order before its deadline.
+/// Finds out why a statement that needs a pending order before its deadline has matched no row: reads the order again,
+/// and returns the error for its state. An order that is still pending must have been past its deadline.
 pub(crate) async fn refusal(transaction: &mut PgConnection, id: &OrderId) -> OrderError {
     // The deadline is limited to the years 2000 to 9000, because a shop's own table may have `infinity`. A second row
     // shows that a view has the ID twice.
@@ -189,8 +191,8 @@ pub(crate) async fn refusal(transaction: &mut PgConnection, id: &OrderId) -> Ord
         [(status, deadline, now)] => match status.parse() {
             Ok(OrderStatus::Pending) => match compare_clocks(*now, OffsetDateTime::now_utc()) {
                 Ok(()) => OrderError::Overdue { id: id.clone(), deadline: Deadline::at(*deadline) },
-                // The database's clock may be wrong and the order not overdue. An error of the database makes the
-                // client retry.
+                // The clocks of database and process differ, so the order may not be overdue at all. The fault is
+                // reported as an error of the database, because clients retry those. `Encode` only carries the text.
                 Err(difference) => OrderError::Database(sqlx::Error::Encode(difference.into())),
             },
             Ok(status) => OrderError::NotPending { id: id.clone(), status },

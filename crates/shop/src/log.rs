@@ -34,7 +34,8 @@ pub(crate) async fn log(
     Ok(())
 }
 
-/// Keeps the trigger on `orders` from writing a second log row and a second timeout, until the transaction ends.
+/// Disables the log row and the timeout that the trigger `order_moved` writes for manual changes of `orders`, until the
+/// transaction ends. Call it if the caller logs the change itself.
 pub(crate) async fn suppress_log_trigger(transaction: &mut PgConnection) -> Result<(), sqlx::Error> {
     sqlx::query("select set_config('overdue.writes_log', 'on', true)").execute(transaction).await.map(drop)
 }

@@ -4,7 +4,7 @@ use sqlx::PgConnection;
 /// Settings of one order. `None` stands for the setting of the deployment.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct OrderOptions {
-    /// Times of the order's reminders, which may be none.
+    /// Times before the deadline at which reminders are sent. An empty list means that the order gets no reminder.
     pub remind_before: Option<ReminderTimes>,
     /// Treatment of a payment that arrives after the close.
     pub late_payments: Option<LatePayments>,

@@ -25,7 +25,8 @@ pub async fn pay_in(
     id: &OrderId,
     transaction_id: Option<&str>,
 ) -> Result<(), OrderError> {
-    // The count is a guard: `orders` may be a view over a shop's table that shows an ID twice.
+    // `orders` may be a view over a shop's table that shows an ID twice. The count in the statement ensures that
+    // nothing is changed then, and `refusal` reports the reason.
     let paid: Option<(OffsetDateTime, i64, String)> = sqlx::query_as(
         "update orders set status = 'paid', paid_at = clock_timestamp(), transaction_id = $2
          where id = $1 and status = 'pending'

@@ -1,6 +1,9 @@
-//! Decisions about payments that need an operator: a payment is accepted for its order, or refunded. Such a payment is
-//! a row of `refunds` whose number begins with `unplaced-` (not credited) or `disputed-` (for example a possible second
-//! payment). `went_back` is true if the gateway has refunded money, and `said` has its signed report.
+//! Decisions about payments that need an operator: a payment is accepted for its order, or refunded.
+//!
+//! Such a payment waits as a row of `refunds`. Its number begins with `unplaced-` if the money could not be credited to
+//! the order, or with `disputed-` if it may be a second payment, for example. A decision ends the row with the state
+//! `succeeded`, even if no money is refunded. The column `went_back` is true if the gateway has already refunded money,
+//! and `said` has the gateway's signed report.
 
 use order::{Operator, OrderId, OrderStatus};
 use outbox::{OrderPaid, announce_gateway_payment};
@@ -80,7 +83,8 @@ pub async fn accept_payment_in(
          returning paid_at, amount_minor::bigint, currency::text",
     )
     .bind(id.as_str())
-    // Without a transaction ID, another payment would count as the same one.
+    // If the gateway reported no transaction ID, the refund number takes its place. With null in the order, a later
+    // second payment would be taken for this one, and would not be refunded.
     .bind(payment.transaction_id.as_ref().unwrap_or(&payment.refund_no))
     .fetch_one(&mut *transaction)
     .await?;
@@ -142,8 +146,9 @@ pub async fn return_payment_in(
         return Err(OrderError::IncompletePayment { id: id.clone(), refund_no: payment.refund_no });
     }
     let by = decision.operator.as_ref().map_or(String::new(), |by| format!(" by {} {}", by.kind, by.name));
-    // The refund number follows from the payment, so that it is refunded once. The row that needed an operator stays,
-    // so that a repeated notification finds it.
+    // `returned` creates the refund that a worker will request. Its number begins with `overdue-` and is derived from
+    // the payment, so that the payment cannot be refunded twice. `ended` marks the waiting row as done and keeps it, so
+    // that a repeated notification finds it and creates no new one. The last part writes the event.
     sqlx::query(
         "with returned as (
              insert into refunds
@@ -186,8 +191,8 @@ pub async fn return_payment_in(
     Ok(())
 }
 
-/// Locks the order before its payments, as all transactions do. Returns its status, or `None` if there is no such
-/// order.
+/// Locks the order. All transactions lock an order before its payments, which prevents deadlocks. Returns the order's
+/// status, or `None` if there is no such order.
 async fn lock(transaction: &mut PgConnection, id: &OrderId) -> Result<Option<String>, OrderError> {
     let mut statuses: Vec<String> =
         sqlx::query_scalar("select coalesce(status::text, '') from orders where id = $1 for no key update")
@@ -200,8 +205,11 @@ async fn lock(transaction: &mut PgConnection, id: &OrderId) -> Result<Option<Str
     Ok(statuses.pop())
 }
 
-/// Returns the payment of a decision. Payments that pay an order, or of which nothing is left, need no decision. If a
-/// part was refunded, the rest can be accepted even after the entry was resolved.
+/// Finds and locks the waiting payment that a decision is about. A payment does not wait if the order is already paid
+/// with it, or if the gateway has refunded all of it.
+///
+/// With `accepts_rest`, a partly refunded payment is found even if an operator has resolved its row, so that the rest
+/// can still be accepted.
 async fn waiting_payment(
     transaction: &mut PgConnection,
     id: &OrderId,
@@ -209,8 +217,8 @@ async fn waiting_payment(
     accepts_rest: bool,
 ) -> Result<WaitingPayment, OrderError> {
     let mut found: Vec<WaitingPaymentRow> = sqlx::query_as(
-        // Only a payment service of the shop has transactions for several trades, and reports that in the field
-        // `combined`.
+        // The last column is true if one transaction pays several trades. Only a payment service of the shop has such
+        // transactions, and its report in `said` then contains `"combined": true`.
         "select refund_no, gateway, trade_no, transaction_id, amount_minor, currency, went_back,
                 coalesce(encode(said, 'escape') ~ '\"combined\"\\s*:\\s*true', false)
          from refunds

@@ -47,7 +47,8 @@ pub async fn reopen(
 }
 
 async fn set_pending(transaction: &mut PgConnection, id: &OrderId, timeout_us: i64) -> Result<Deadline, OrderError> {
-    // The count is a guard: `orders` may be a view over a shop's table that shows an ID twice.
+    // `orders` may be a view over a shop's table that shows an ID twice. The count in the statement ensures that
+    // nothing is changed then, and `refusal` reports the reason.
     let deadline: Option<OffsetDateTime> = sqlx::query_scalar(
         "update orders
          set status = 'pending', closed_at = null, payment_deadline = clock_timestamp() + $2 * interval '1 microsecond'
@@ -61,6 +62,8 @@ async fn set_pending(transaction: &mut PgConnection, id: &OrderId, timeout_us: i
     .map_err(deadline_error)?;
     match deadline {
         Some(deadline) => Ok(Deadline::at(deadline)),
+        // `refusal` is written for changes that need a pending order, so it reports any pending order as `Overdue`.
+        // Here the fault is that the order is not closed.
         None => Err(match refusal(transaction, id).await {
             OrderError::Overdue { id, .. } => OrderError::NotClosed { id, status: OrderStatus::Pending },
             OrderError::NotPending { id, status } => OrderError::NotClosed { id, status },
@@ -69,8 +72,10 @@ async fn set_pending(transaction: &mut PgConnection, id: &OrderId, timeout_us: i
     }
 }
 
-/// Fails if the order has a trade at a gateway. A closed trade cannot be paid again, and an open one may still be paid.
-/// A trade that the gateway never had can begin now.
+/// Fails if the order has a trade at a gateway: a closed trade cannot be paid again, and an open one may still be paid.
+///
+/// A trade that the gateway did not find (`not_found_at`) and has never reported (`seen_at`) does not count. The first
+/// statement resets it, so that the customer can begin it anew.
 async fn check_trades(transaction: &mut PgConnection, id: &OrderId) -> Result<(), OrderError> {
     sqlx::query(
         "update payments

@@ -1,6 +1,9 @@
 //! Requests with an idempotency key. A request is executed once, and each repetition gets the same response, as in the
 //! IETF's draft of the header `Idempotency-Key`
 //! (<https://datatracker.ietf.org/doc/draft-ietf-httpapi-idempotency-key-header/>).
+//!
+//! A caller begins with `claim_request`, changes orders inside a `Change`, and stores the response with
+//! `finish_request`. After a failure it calls `abandon_request`. `delete_old_requests` removes responses after a day.
 
 use std::time::Duration;
 
@@ -30,6 +33,7 @@ pub enum Claim {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Request {
     key: String,
+    /// UUID of this claim. It is replaced if another caller takes the request over, so that this caller's writes fail.
     claim: String,
     /// True if an earlier caller committed the change and died before it stored the response. Only the response is
     /// missing then.
@@ -160,6 +164,7 @@ const DELETED_MAX: i64 = 10_000;
 /// Deletes some of the responses that are older than a day, and returns their number. Deletes none if the clocks of
 /// process and database differ, because repeated requests would be executed again if recent responses were deleted.
 pub async fn delete_old_requests(connection: &mut PgConnection) -> Result<u64, sqlx::Error> {
+    // The statement deletes only if the database's time is in this range around the time of the process.
     let (first, last) = agreeing_times(OffsetDateTime::now_utc()).into_inner();
     let deleted = sqlx::query(
         "delete from api_requests where key = any(array(

@@ -31,8 +31,8 @@ impl FromRow<'_, PgRow> for OrderLine {
     }
 }
 
-/// Query for all orders. Casts give each column a type that the driver supports. Times of infinity, which a shop's own
-/// table may have, are cut.
+/// Query for all orders, to which callers append a condition. Casts give each column a type that the driver supports.
+/// Deadlines are limited to the years 2000 to 9000, because a shop's own table may have `infinity`.
 const LINE: &str =
     "select id::text, status::text, greatest(least(payment_deadline, '9000-01-01Z'), '2000-01-01Z') as payment_deadline,
     amount_minor::bigint, currency::text from orders";
@@ -49,8 +49,9 @@ pub async fn orders_like(
     if let Some(line) = found {
         return Ok(vec![line]);
     }
-    // The primary key of `orders` is sorted by byte, and 1114111 is the last character of Unicode. A shop's own table
-    // with another order is scanned as a whole.
+    // The range covers all IDs with this prefix, because 1114111 is the last code point of Unicode. It can use the
+    // primary key of `orders`, which has the collation "C". A shop's own table with another collation is scanned as a
+    // whole.
     let statement = format!(
         r#"{LINE} where orders.id collate "C" >= $1 and orders.id collate "C" < $1 || chr(1114111)
            order by orders.id collate "C" limit $2"#

@@ -29,8 +29,8 @@ const SHOW: &str = "
                  from order_log l where l.order_id = $1 order by l.id) as log
     from orders o where id = $1";
 
-/// Returns the ID as `orders` has it. Only UUIDs differ, because a column of the type `uuid` shows one of several
-/// spellings.
+/// Returns the ID as `orders` has it. The result differs from `id` only for a UUID: a column of the type `uuid` accepts
+/// several spellings, such as capital letters, but returns only one.
 pub async fn stored_id(connection: &mut PgConnection, id: &OrderId) -> Result<OrderId, sqlx::Error> {
     if id.other_spellings().is_empty() {
         return Ok(id.clone());

@@ -1,3 +1,6 @@
+//! Stock in the table `inventory`. A new order moves pieces from `available` to `reserved`. When the order ends, they
+//! leave `reserved`, and return to `available` unless the order was paid.
+
 use std::collections::BTreeMap;
 
 use order::{OrderId, OrderStatus, RELEASE_STOCK};
@@ -72,6 +75,7 @@ pub(crate) async fn reserve(
     .bind(&skus)
     .fetch_all(&mut *transaction)
     .await?;
+    // `inventory` may be a view that shows a SKU twice. The rows are sorted, so duplicates are neighbours.
     if let Some((sku, _)) = stock.windows(2).find(|two| two[0].0 == two[1].0).and_then(|two| two.first()) {
         return Err(OrderError::DuplicateRows { relation: "inventory", key: sku.clone() });
     }
@@ -98,7 +102,8 @@ pub(crate) async fn reserve(
 
 /// Releases the reserved stock of an order. It is sold if the order was paid, and becomes available again otherwise.
 pub(crate) async fn release(transaction: &mut PgConnection, id: &OrderId, to: OrderStatus) -> Result<(), sqlx::Error> {
-    // `RELEASE_STOCK` reads `settled` and ends with a comma, so an empty expression must follow it.
+    // `RELEASE_STOCK` is a list of common table expressions that reads the orders from `settled`. It ends with a comma,
+    // so the empty expression `released` follows only to complete the statement.
     let release = format!(
         "with settled as (select $1::text as id, $2::text as status),
          {RELEASE_STOCK}

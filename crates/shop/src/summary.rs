@@ -1,4 +1,5 @@
-//! Totals over the orders or timers whose IDs or subjects have a prefix, as the demo needs them for its report.
+//! Totals for the report of the demo. Each function counts only the orders whose IDs, or the timers whose subjects,
+//! begin with a given prefix.
 
 use std::time::Duration;
 

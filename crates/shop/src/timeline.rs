@@ -10,8 +10,9 @@ use crate::{LogEntry, OrderError, TimelineEntry};
 /// Maximum number of timers in a timeline.
 const TIMERS_MAX: usize = 100;
 
-/// Returns the history of an order, the oldest event first: its log, missing trades, refunds, and the timers with its
-/// ID as the subject. Returns [`OrderError::Unknown`] if there is neither an event nor such an order.
+/// Returns the history of an order, the oldest event first: its log, trades that a gateway did not find, refunds, and
+/// the timers with its ID as the subject. Returns [`OrderError::Unknown`] if there is neither an event nor such an
+/// order.
 pub async fn timeline(connection: &mut PgConnection, id: &OrderId) -> Result<Vec<TimelineEntry>, OrderError> {
     let log: Vec<LogRow> = sqlx::query_as(
         "select at, from_status::text, to_status::text, reason, actor, operator_type, operator
@@ -45,7 +46,8 @@ pub async fn timeline(connection: &mut PgConnection, id: &OrderId) -> Result<Vec
     let filter = TimerFilter { subject: Some(id.to_string()), ..TimerFilter::default() };
     entries.extend(outbox::timers(connection, &filter, TIMERS_MAX).await?.into_iter().map(of_timer));
     if entries.is_empty() {
-        // An order that the shop's own code created may have no log.
+        // An order that the shop's own code created may have no log. `show` is called only for its error, which
+        // distinguishes an unknown order from one without history.
         show(connection, id).await?;
     }
     // The sort is stable, so events with the same time stay in the order of the log.

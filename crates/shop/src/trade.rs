@@ -1,6 +1,9 @@
 //! Records of trades in the table `payments`, with which the worker compares a gateway's responses. Prepay is the
 //! shop's call that creates a trade at the gateway. An order may have several trades, because a customer may start
 //! again at the same gateway or at another.
+//!
+//! The column `prepay` follows that call: `expect_payment` writes `none` when the order is created, `begin_prepay`
+//! writes `attempted` before the call, and `prepay_created` writes `created` after it.
 
 use order::OrderId;
 use sqlx::PgConnection;
@@ -8,7 +11,7 @@ use sqlx::PgConnection;
 use crate::OrderError;
 use crate::error::{has_code, refusal};
 
-/// Records that an order is paid at a gateway, which is then queried before the order closes. Call it in the
+/// Records that an order is to be paid at a gateway, which is then queried before the order closes. Call it in the
 /// transaction that creates the order. The trade number at the gateway is the order's ID.
 ///
 /// # Errors
@@ -50,7 +53,7 @@ pub async fn begin_prepay(
     }
 }
 
-/// Records that the gateway has confirmed the trade. If the gateway denies the trade later, an operator must decide.
+/// Records that the gateway has created the trade. If a later query does not find the trade, an operator must decide.
 pub async fn prepay_created(
     connection: &mut PgConnection,
     order: &OrderId,

@@ -98,7 +98,8 @@ impl Caller {
         self.call_once(method, path, body, defect, None).await
     }
 
-    /// Makes a call with an idempotency key. The error describes why there was no response.
+    /// Makes a call that has `key`, if there is one, in the header `Idempotency-Key`. The error describes why there was
+    /// no response.
     pub async fn call_once(
         &self,
         method: &Method,
@@ -109,7 +110,7 @@ impl Caller {
     ) -> Result<Answer, String> {
         let text = |error: &dyn std::fmt::Display| error.to_string();
         let secret = self.secret.expose_secret().trim().as_bytes();
-        let (mut request, first) = json_request(&self.base_url, method, path).map_err(|error| text(&error))?;
+        let (mut request, first_line) = json_request(&self.base_url, method, path).map_err(|error| text(&error))?;
         for (name, value) in &self.headers {
             request = request.header(*name, value);
         }
@@ -122,22 +123,22 @@ impl Caller {
         };
         let age = if let Defect::Age(seconds) = defect { *seconds } else { 0 };
         let timestamp = (self.environment.clock.now().unix_timestamp() - age).to_string();
-        let first = if let Defect::OtherPath(path) = defect { format!("{method} {path}") } else { first };
+        let first_line = if let Defect::OtherPath(path) = defect { format!("{method} {path}") } else { first_line };
         let signed_body = if *defect == Defect::OtherBody { b"{\"ids\":[]}" } else { body };
         let signing_secret =
             if *defect == Defect::WrongSecret { b"another secret, which nobody shares" } else { secret };
         let key_id = if *defect == Defect::OtherKeyId { "another" } else { &self.key_id };
         if *defect != Defect::Unsigned {
-            let signature = hmac_signature(signing_secret, &first, &timestamp, &nonce, signed_body);
+            let signature = hmac_signature(signing_secret, &first_line, &timestamp, &nonce, signed_body);
             request = with_signature(request, key_id, &timestamp, &nonce, &signature);
         }
         let request = request.body(body.to_vec()).map_err(|error| text(&error))?;
         let response = self.environment.transport.send(request).await.map_err(|fault| text(&fault))?;
         let status = response.status().as_u16();
         let secrets = Secrets::new(&self.key_id, &self.secret, None).ok_or("the secret must have 32 bytes or more")?;
-        let first = format!("{status} {nonce}");
+        let status_and_nonce = format!("{status} {nonce}");
         let now = self.environment.clock.now();
-        let signed = secrets.verify(response.headers(), &first, response.body(), now).map(str::to_owned);
+        let signed = secrets.verify(response.headers(), &status_and_nonce, response.body(), now).map(str::to_owned);
         Ok(Answer { status, signed: signed.map_err(|bad| bad.to_string()), body: response.into_body() })
     }
 }
@@ -168,7 +169,7 @@ pub async fn signature_checks(caller: &Caller, method: &Method, path: &str, body
     };
     let rule = "a request with a nonce that was used before is rejected with 401";
     checks.push(Check::of("replayed", rule, replayed.await));
-    let bound = async {
+    let answer_signed = async {
         let answer = caller.call(method, path, body, &Defect::None).await?;
         if answer.status != accepted {
             return Err(format!("the response is HTTP {} instead of {accepted}", answer.status));
@@ -176,7 +177,7 @@ pub async fn signature_checks(caller: &Caller, method: &Method, path: &str, body
         answer.signed.map(drop)
     };
     let rule = "the signature of a response covers its status, the nonce of the request and the body";
-    checks.push(Check::of("answer_signed", rule, bound.await));
+    checks.push(Check::of("answer_signed", rule, answer_signed.await));
     // The requests mostly fall within one second, so a service that uses the time as a nonce fails.
     let each_new = async {
         let mut nonces = HashSet::new();
@@ -222,6 +223,7 @@ pub fn is(what: &str, found: &str, expected: &[&str]) -> Result<(), String> {
     }
 }
 
+/// Checks that the service has rejected a request with status 401.
 fn refused(answer: Result<Answer, String>) -> Result<(), String> {
     match answer?.status {
         401 => Ok(()),

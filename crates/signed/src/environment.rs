@@ -42,7 +42,7 @@ pub trait Transport: Send + Sync {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{what}")]
 pub struct TransportFault {
-    /// Description without the URL, because that contains order numbers and the text is logged.
+    /// Description of the failure. It omits the URL, because the text is logged and URLs contain order numbers.
     pub what: String,
     /// Kind of the failure.
     pub kind: NoAnswer,

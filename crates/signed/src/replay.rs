@@ -9,8 +9,9 @@ use time::OffsetDateTime;
 /// Maximum difference between the clocks of both sides. It is the limit in WeChat Pay's own SDKs.
 pub const SKEW_MAX: Duration = Duration::from_secs(300);
 
-/// Maximum number of stored nonces. Above it, the oldest are removed. A response that old could be replayed within
-/// [`SKEW_MAX`], but it would describe a state that the trade really had.
+/// Maximum number of stored nonces. Above it, the oldest are removed. A response whose nonce was removed could be
+/// replayed within [`SKEW_MAX`]. That risk is accepted, because the response would still be genuine, and describe a
+/// state that the trade really had.
 const NONCES_MAX: usize = 262_144;
 
 /// Store of recent nonces, which detects responses that were received before.
@@ -29,7 +30,8 @@ impl ReplayGuard {
     /// Stores a nonce. Returns true if it is new.
     pub fn is_new(&self, nonce: &str, now: OffsetDateTime) -> bool {
         let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
-        // Older responses are rejected because of their timestamp.
+        // A timestamp is accepted from `SKEW_MAX` before its time until `SKEW_MAX` after it. A nonce can therefore be
+        // removed after twice that time, when `is_fresh` rejects its response anyway.
         while seen.by_age.front().is_some_and(|(at, _)| now - *at > 2 * SKEW_MAX) || seen.by_age.len() > NONCES_MAX {
             if let Some((_, oldest)) = seen.by_age.pop_front() {
                 seen.nonces.remove(&oldest);

@@ -1,5 +1,6 @@
 //! HMAC-SHA256 signatures of the calls between Overdue and the shop's order service or payment service, and of the
-//! responses.
+//! responses. The signed text has four lines: a first line that identifies the message (see `hmac_signature`), the
+//! timestamp, the nonce and the body.
 
 use data_encoding::BASE64;
 use http::header::{ACCEPT, CONTENT_TYPE};
@@ -37,18 +38,18 @@ pub enum BadSignature {
     Wrong,
 }
 
-/// Returns the signature of a message as base64. `first` is the method and path of a request (`POST /trades/1/close`),
-/// the status and the request's nonce for its response (`200 9f1c…`), or a fixed word for other messages
-/// (`NOTIFICATION`).
+/// Returns the signature of a message as base64. `first_line` is the method and path of a request
+/// (`POST /trades/1/close`), the status and the request's nonce for its response (`200 9f1c…`), or a fixed word for
+/// other messages (`NOTIFICATION`).
 #[must_use]
-pub fn hmac_signature(secret: &[u8], first: &str, timestamp: &str, nonce: &str, body: &[u8]) -> String {
+pub fn hmac_signature(secret: &[u8], first_line: &str, timestamp: &str, nonce: &str, body: &[u8]) -> String {
     BASE64.encode(
-        hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, secret), &message(first, timestamp, nonce, body)).as_ref(),
+        hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, secret), &message(first_line, timestamp, nonce, body)).as_ref(),
     )
 }
 
-/// Begins a JSON request to this path below `base_url`. Also returns the text `first` for its signature: method and
-/// path as the other side receives them.
+/// Begins a JSON request to this path below `base_url`. Also returns the first line of the text to sign: the method and
+/// the whole path, as the other side receives them.
 pub fn json_request(base_url: &Url, method: &Method, path: &str) -> Result<(Builder, String), url::ParseError> {
     let url = format!("{}{path}", base_url.as_str().trim_end_matches('/'));
     let seen: Url = url.parse()?;
@@ -66,8 +67,8 @@ pub(crate) fn with_signature(request: Builder, key_id: &str, timestamp: &str, no
     request.header("Overdue-Nonce", nonce).header("Overdue-Signature", signature)
 }
 
-fn message(first: &str, timestamp: &str, nonce: &str, body: &[u8]) -> Vec<u8> {
-    [format!("{first}\n{timestamp}\n{nonce}\n").as_bytes(), body, b"\n"].concat()
+fn message(first_line: &str, timestamp: &str, nonce: &str, body: &[u8]) -> Vec<u8> {
+    [format!("{first_line}\n{timestamp}\n{nonce}\n").as_bytes(), body, b"\n"].concat()
 }
 
 fn key(secret: &SecretString) -> Option<hmac::Key> {
@@ -92,10 +93,16 @@ impl Secrets {
 
     /// Signs a request. Also returns its nonce, which the signature of the response must cover.
     #[must_use]
-    pub fn sign(&self, request: Builder, first: &str, body: &[u8], environment: &Environment) -> (Builder, String) {
+    pub fn sign(
+        &self,
+        request: Builder,
+        first_line: &str,
+        body: &[u8],
+        environment: &Environment,
+    ) -> (Builder, String) {
         let timestamp = environment.clock.now().unix_timestamp().to_string();
         let nonce = environment.nonce.next();
-        let signature = BASE64.encode(hmac::sign(&self.key, &message(first, &timestamp, &nonce, body)).as_ref());
+        let signature = BASE64.encode(hmac::sign(&self.key, &message(first_line, &timestamp, &nonce, body)).as_ref());
         (with_signature(request, &self.key_id, &timestamp, &nonce, &signature), nonce)
     }
 
@@ -103,7 +110,7 @@ impl Secrets {
     pub fn verify<'h>(
         &self,
         headers: &'h HeaderMap,
-        first: &str,
+        first_line: &str,
         body: &[u8],
         now: OffsetDateTime,
     ) -> Result<&'h str, BadSignature> {
@@ -116,7 +123,7 @@ impl Secrets {
             return Err(BadSignature::Stale);
         }
         // The comparison takes constant time.
-        let message = message(first, timestamp, nonce, body);
+        let message = message(first_line, timestamp, nonce, body);
         let is_signed_with = |key: &hmac::Key| hmac::verify(key, &message, &signature).is_ok();
         if !is_signed_with(&self.key) && !self.old_key.as_ref().is_some_and(is_signed_with) {
             return Err(BadSignature::Wrong);

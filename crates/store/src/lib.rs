@@ -12,10 +12,10 @@
 //! | `money` | gateways, trades and refunds |
 //! | `parked` | messages that wait for an operator |
 //! | `mode` | whether the deployment watches or closes |
-//! | `watch` | what it would have done while it watched |
+//! | `watch` | what Overdue would have done with orders during a watch |
 //! | `check` | checks for doctor, audit and metrics |
 //! | `monitoring` | data for the console: processes, steps of orders, actions of operators |
-//! | `registered_services`, `table_places` | what belongs to this database, and not to a copy of it |
+//! | `registered_services`, `table_places` | detection of a copied database, so that it uses no live service |
 //! | `stopped_endpoints` | webhook endpoints that get no events |
 //! | `sql` | errors, and helpers for all statements |
 

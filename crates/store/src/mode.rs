@@ -47,15 +47,17 @@ pub struct WatchPeriod {
     pub closing_problem: Option<String>,
 }
 
-/// Time before a switch within which overdue orders close without a decision of the operator, as
-/// `overdue_end_watch` has it.
+/// Orders that became due within this time before the switch to closing are closed without a decision of the operator.
+/// The SQL function `overdue_end_watch` has the same value.
 pub const CATCH_UP: Duration = Duration::from_hours(1);
 
-/// Reason for which a change is refused during a watch, as `overdue_refuse_while_watching` has it.
+/// Message with which a change is refused during a watch. The SQL function `overdue_refuse_while_watching` has the same
+/// text.
 pub const WATCHING: &str =
     "Overdue only watches, and changes no order, stock, payment or refund: docs/deploy.md describes how to switch over";
 
-/// Statement that lets its transaction pass the guard of the watch.
+/// Statement that lets its transaction change orders during a watch. The trigger function `overdue_watch_guard` refuses
+/// changes by sessions in which `overdue.is_program` is on, as it is in all of Overdue's.
 pub(crate) const UNGUARDED: &str = "set local overdue.is_program = off";
 
 impl Mode {
@@ -87,17 +89,19 @@ pub async fn watch_period(client: &Client) -> Result<Option<WatchPeriod>, StoreE
     Ok(client.query_as(find, &[]).await?.pop())
 }
 
-/// Switches the deployment to this mode. Returns false, and changes nothing, while processes run in the other one,
-/// which are those with a heartbeat within `silent_after`.
+/// Switches the deployment to this mode. Returns false, and changes nothing, while processes still run in the other
+/// mode. A process counts as running if it has sent a heartbeat within `silent_after`.
 ///
 /// # Errors
 /// [`StoreError`] if the database cannot be changed, or if the clocks differ.
 pub async fn switch_mode(client: &Client, mode: Mode, silent_after: Duration) -> Result<bool, StoreError> {
-    // By a wrong clock, living processes could count as silent, and the wrong orders would be held.
+    // This query fails if the clocks of database and process differ. With a wrong clock, running processes could count
+    // as stopped, and the wrong orders would be held.
     DatabaseClock::default().query(client).await?;
     let (watches, silent_s) = (mode == Mode::Watching, silent_after.as_secs_f64());
     let switch = "select overdue_switch_mode($1, $2 * interval '1 second')";
-    // Null means that the function has added one trigger of the watch's guard, and must be called again.
+    // A watch needs a guard trigger on several tables, and the function adds one per call. It returns null until all of
+    // them exist.
     loop {
         let row = client.long_transaction(async |client| client.query_one(switch, &[&watches, &silent_s]).await);
         if let Some(is_switched) = row.await?.try_get(0)? {

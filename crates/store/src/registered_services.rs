@@ -25,8 +25,9 @@ impl ServiceKind {
     }
 }
 
-/// Registers services that this process calls, each with its name and URL. Returns the names of those that another
-/// database has registered of which this one is a copy, with a description of that database.
+/// Registers services that this process calls, each with its name and URL. A service keeps the owner that registered it
+/// first, and a copy of a database inherits these rows. Returns the services whose owner is another database, each as
+/// its name and a description of that database.
 pub async fn register_services(
     client: &Client,
     kind: ServiceKind,
@@ -50,8 +51,8 @@ pub async fn register_services(
     Ok(foreign)
 }
 
-/// Makes this database the owner of all accounts and services that it has on record, after it has replaced the one that
-/// registered them.
+/// Makes this database the owner of all gateway accounts and services that it has on record. This is for a copy that
+/// has replaced the original, for example after a move to another server.
 pub async fn claim_registrations(client: &Client) -> Result<(), StoreError> {
     let Some(here) = table_places(client).await?.first().map(TablePlace::mark) else { return Ok(()) };
     client.execute("update gateways set owner = $1 where owner is distinct from $1", &[&here]).await?;

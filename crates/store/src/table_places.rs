@@ -30,8 +30,9 @@ impl TablePlace {
     }
 }
 
-/// Returns a description of the database with this mark if it is another one than that of the first place, and may still
-/// exist. If the mark names a database of this server that was deleted, its data has moved here.
+/// Returns a description of the database that `mark` names, if that is another database than this one and may still
+/// exist. `places` is the result of `table_places`, so its first element is this database. A mark that names a deleted
+/// database or schema of this server gives `None`, because its data is taken to have moved here.
 #[must_use]
 pub fn foreign_owner(places: &[TablePlace], mark: &str) -> Option<String> {
     let (here, others) = places.split_first()?;
@@ -42,11 +43,11 @@ pub fn foreign_owner(places: &[TablePlace], mark: &str) -> Option<String> {
         return Some("a database on another server".to_owned());
     }
     // Schemas of other databases cannot be read, so the database alone decides.
-    let is_this = |place: &&TablePlace| match place.schema {
+    let has_mark = |place: &&TablePlace| match place.schema {
         0 => mark.starts_with(&format!("{}/{}/", place.server, place.database)),
         _ => mark == place.mark(),
     };
-    others.iter().find(is_this).map(|place| format!("{} of the same server", place.name))
+    others.iter().find(has_mark).map(|place| format!("{} of the same server", place.name))
 }
 
 /// Returns the place of the tables that this client uses, and then other places on the same server that may have tables

@@ -89,14 +89,16 @@ impl<T> Reloadable<T> {
         second
     }
 
-    /// Replaces a value by which this process has refused a client, and returns the new one if there is any. The files
-    /// alone decide, so that a revoked password ends at once.
+    /// Reads the files again after this process has checked a client's credentials against `used` and refused them.
+    /// Returns the new value, or `None` if there is none. Unlike `call`, it replaces the value without testing it, so
+    /// that a revoked password stops working at once.
     pub fn reload(&self, used: &Arc<T>, read: impl FnOnce(&T) -> Option<T>) -> Option<Arc<T>> {
         self.other_than(used, read).inspect(|other| self.replace(Arc::clone(other)))
     }
 
-    /// Returns the value by which another caller has replaced `used`, or otherwise that of the files. They are read
-    /// without the lock, so that callers with a valid value never wait for them.
+    /// Returns a value to try instead of `used`: the current one if another caller has replaced `used` meanwhile, and
+    /// otherwise the one in the files. The files are read without the lock, so that callers with a valid value never
+    /// wait for the read.
     fn other_than(&self, used: &Arc<T>, read: impl FnOnce(&T) -> Option<T>) -> Option<Arc<T>> {
         let mut state = self.state();
         if !Arc::ptr_eq(&state.value, used) {

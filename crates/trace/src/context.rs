@@ -41,14 +41,14 @@ impl FromStr for TraceParent {
             part.len() == length && part.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
         };
         let parts: Vec<&str> = text.split('-').collect();
-        let fits = match parts[..] {
+        let is_valid = match parts[..] {
             ["00", trace, span, flags] => {
                 let zero = |part: &str| part.bytes().all(|byte| byte == b'0');
                 hex(trace, 32) && hex(span, 16) && hex(flags, 2) && !zero(trace) && !zero(span)
             }
             _ => false,
         };
-        if fits { Ok(Self(text.to_owned())) } else { Err(BadTraceParent) }
+        if is_valid { Ok(Self(text.to_owned())) } else { Err(BadTraceParent) }
     }
 }
 
@@ -63,11 +63,11 @@ impl fmt::Display for TraceParent {
 /// so that no order gets the trace of another.
 #[must_use]
 pub fn onward(span: &Span, parents: &[Option<TraceParent>]) -> Option<TraceParent> {
-    context(span).or_else(|| the_one(parents).cloned())
+    context(span).or_else(|| shared_parent(parents).cloned())
 }
 
 /// Returns the context that all parents share, if there is one.
-fn the_one(parents: &[Option<TraceParent>]) -> Option<&TraceParent> {
+fn shared_parent(parents: &[Option<TraceParent>]) -> Option<&TraceParent> {
     let first = parents.first()?.as_ref()?;
     parents.iter().all(|parent| parent.as_ref() == Some(first)).then_some(first)
 }
@@ -85,7 +85,7 @@ pub fn follow(span: &Span, parents: &[Option<TraceParent>]) {
         let flags = u8::from_str_radix(parts[3], 16).unwrap_or(0);
         SpanContext::new(trace, span, TraceFlags::new(flags), true, TraceState::default())
     };
-    if let Some(parent) = the_one(parents) {
+    if let Some(parent) = shared_parent(parents) {
         let context = opentelemetry::Context::new().with_remote_span_context(remote(parent));
         // The call fails if no collector is configured, which is harmless.
         let _ = span.set_parent(context);

@@ -18,8 +18,8 @@ struct LastWarning {
 /// Minimum time between two warnings for the same reason.
 const INTERVAL_MIN: Duration = Duration::from_secs(10);
 
-/// Maximum number of reasons that are logged within [`INTERVAL_MIN`]. If the reasons differ for each order, they are
-/// not worth a line each.
+/// Maximum number of reasons that are logged within [`INTERVAL_MIN`]. Without this limit, a reason that contains an
+/// order's ID would be logged once per order.
 const REASONS_MAX: usize = 5;
 
 /// Time after which the count of suppressed warnings is forgotten.

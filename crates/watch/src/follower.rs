@@ -12,20 +12,21 @@ use trace::Throttle;
 
 use crate::{OrderReader, WatchingStore};
 
-/// `Follower` is the work of the sweep's leader for the watch. A switch is the start of a watch, or its end, when
-/// Overdue begins to close orders. After each switch the follower gives the pending orders timeouts, so that they are
-/// on time with or without a message of the shop. During a watch it lists the pending orders, and reads overdue ones
-/// again until the shop has ended them.
+/// `Follower` is a background task that runs while its process leads the sweep. During a watch it lists the pending
+/// orders, and reads overdue ones again until the shop has ended them. When a watch begins, and when it ends with the
+/// switch to closing, the follower gives the pending orders timeouts, so that they are handled on time even if the shop
+/// has sent no message.
 pub struct Follower {
     reader: OrderReader,
     log: WatchLog,
     is_leader: Box<dyn Fn() -> bool + Send + Sync>,
-    /// True if a search finds the pending orders and gives them timeouts.
+    /// True if the search of the crate `remote` finds the pending orders and gives them timeouts. The follower then
+    /// does not list them.
     has_search: bool,
     warnings: Throttle,
 }
 
-/// Time between two polls for orders that are to be read, or for the lead.
+/// Time between two polls for orders that are to be read, which is also the base of the other pauses.
 const POLL_EVERY: Duration = Duration::from_millis(500);
 
 /// Number of orders that are read at a time.
@@ -50,7 +51,7 @@ impl Follower {
     pub async fn run(self, period: WatchPeriod) {
         if period.mode() == Mode::Closing {
             loop {
-                self.lead().await;
+                self.wait_until_leader().await;
                 match self.arm(&period).await {
                     Ok(()) => return,
                     Err(error) => self.wait_after(&error).await,
@@ -77,7 +78,7 @@ impl Follower {
     async fn list_repeatedly(&self, period: WatchPeriod) -> Infallible {
         let mut known = HashMap::new();
         loop {
-            self.lead().await;
+            self.wait_until_leader().await;
             let begun = Instant::now();
             match self.list(&period, &mut known).await {
                 Ok(()) => tokio::time::sleep(begun.elapsed().saturating_mul(REST_FACTOR).max(LIST_EVERY)).await,
@@ -97,7 +98,8 @@ impl Follower {
         let Some(pending) = self.reader.pending().await? else { return Ok(()) };
         let is_new = |order: &&PendingOrder| known.get(&order.id) != Some(&order.deadline);
         let new: Vec<PendingOrder> = pending.iter().filter(is_new).cloned().collect();
-        // Only the first list gives timeouts, as a switch would. Later orders depend on those of the shop.
+        // Only the orders of the first list get timeouts here. Later orders must get theirs from the shop, so that the
+        // report shows whether the shop creates them.
         let is_first = watch_period(client).await?.is_some_and(|period| !period.is_armed);
         self.log.record_found(&new, &[], is_first.then(|| period.first_deadline())).await?;
         self.log.record_armed().await?;
@@ -109,10 +111,10 @@ impl Follower {
     async fn read_repeatedly(&self) -> Infallible {
         let store = WatchingStore::new(self.reader.clone());
         loop {
-            self.lead().await;
+            self.wait_until_leader().await;
             let begun = Instant::now();
             match self.read(&store).await {
-                // More orders may wait. The pause leaves half of the time to the shop's customers.
+                // More orders may wait. The pause is as long as the reading, to limit the load on the shop.
                 Ok(READ_MAX) => tokio::time::sleep(begun.elapsed()).await,
                 Ok(_) => tokio::time::sleep(POLL_EVERY).await,
                 Err(error) => self.wait_after(&error).await,
@@ -120,7 +122,8 @@ impl Follower {
         }
     }
 
-    /// Reads the orders whose turn has come, which records their state. Returns their number.
+    /// Reads the orders whose turn has come, which records their state. Returns their number. A batch that is refused
+    /// or too slow is halved. A single order that is refused is recorded as an obstacle.
     async fn read(&self, store: &WatchingStore) -> Result<usize, StoreError> {
         let ids = self.log.claim_readings(READ_MAX).await?;
         let mut parts: Vec<&[OrderId]> = ids.chunks(READ_MAX).collect();
@@ -141,7 +144,7 @@ impl Follower {
     }
 
     /// Waits until this process leads.
-    async fn lead(&self) {
+    async fn wait_until_leader(&self) {
         while !(self.is_leader)() {
             tokio::time::sleep(POLL_EVERY / 5).await;
         }

@@ -25,8 +25,8 @@ enum Place {
     Shop(Arc<dyn Shop>),
 }
 
-/// Start of a trade for which the shop reports no time. The watch replaces it by the time at which it first saw the
-/// order.
+/// Placeholder for the start of a trade for which the shop reports no time. `WatchingStore` replaces it by the time at
+/// which it first saw the order.
 pub(crate) const UNKNOWN_START: OffsetDateTime = OffsetDateTime::UNIX_EPOCH;
 
 /// Number of pending orders that one statement lists.
@@ -74,7 +74,8 @@ impl OrderReader {
         Ok(Reply { time, items: ids.iter().map(item).collect() })
     }
 
-    /// Returns an ID that was read before in the spelling of the shop.
+    /// Returns an ID as the table of orders spells it. The spelling differs only for a UUID in PostgreSQL, and is known
+    /// only after the order was read.
     pub(crate) fn stored_id(&self, id: &OrderId) -> OrderId {
         match &self.place {
             Place::Postgres(store) => store.stored_id(id),
@@ -107,7 +108,7 @@ impl OrderReader {
         Ok(matches!(order, Some(ItemReply::Done(order)) if order.facts.status == OrderStatus::Paid))
     }
 
-    /// Checks that orders can be read, and returns the time of their place.
+    /// Checks that orders can be read, and returns the time of the database or shop that has them.
     pub(crate) async fn ready(&self) -> Result<ServerTime, StoreError> {
         match &self.place {
             Place::Postgres(store) => store.ready_to_load().await,

@@ -15,25 +15,28 @@ use trace::TraceParent;
 use crate::reader::{OrderReader, UNKNOWN_START};
 
 /// Order store of a deployment that watches. It reads the real orders, and writes each change into the record of the
-/// watch instead. An order that it has "closed" or "paid" then appears so to the worker, which therefore decides once.
+/// watch instead. Once a close or payment is recorded, `load` returns the order as closed or paid although it is
+/// pending in the shop, so that the worker decides about each order only once.
 pub struct WatchingStore {
     reader: OrderReader,
     log: WatchLog,
-    /// True if messages bring the orders, and not the sweep or a request.
+    /// True if this store serves the pipelines, which load orders because of messages. False if it serves the sweep or
+    /// a request.
     is_for_messages: bool,
-    /// Time of the place of the orders, as of the last reading.
+    /// Time of the database or shop that has the orders, as of the last reading.
     clock: Mutex<ServerTime>,
 }
 
 impl WatchingStore {
-    /// Returns the store for orders that the sweep or a request brings.
+    /// Returns the store for the sweep and for requests.
     #[must_use]
     pub fn new(reader: OrderReader) -> Self {
         let (log, clock) = (WatchLog::new(reader.client().clone()), ServerTime::from(OffsetDateTime::now_utc()));
         Self { reader, log, is_for_messages: false, clock: Mutex::new(clock) }
     }
 
-    /// Returns the store for orders that messages bring, which shows that they have a timeout.
+    /// Returns the store for the pipelines. It records each loaded order as having a timeout, because a message has
+    /// named the order.
     #[must_use]
     pub fn for_messages(reader: OrderReader) -> Self {
         Self { is_for_messages: true, ..Self::new(reader) }
@@ -157,7 +160,8 @@ impl OrderStore for WatchingStore {
     }
 }
 
-/// Changes an order as Overdue would have changed it by now.
+/// Changes a loaded order, in memory only, to the state that it would have if Overdue had carried out its recorded
+/// decision and stored the answers of the gateways.
 fn apply(state: &WatchedState, order: &mut LoadedOrder) {
     // During a watch the order store puts a hold on every order, so that no process closes it. The watch ignores the
     // hold, because it only records.

@@ -31,7 +31,7 @@ fn check_resolved(name: &str, found: &[SocketAddr], allows_private: bool) -> io:
     }
 }
 
-/// Text about a private address that the settings do not allow.
+/// End of the error message for a private address that the settings do not allow. It follows the address.
 pub(crate) const PRIVATE: &str = "which is not a public address: Overdue does not send requests there, unless the endpoint has the setting allow_private = true";
 
 /// Returns the reason why Overdue does not connect to an address, or `None` if it does. Link-local addresses are always
@@ -50,7 +50,7 @@ pub(crate) fn refusal(address: IpAddr, allows_private: bool) -> Option<String> {
 fn is_link_local(address: IpAddr) -> bool {
     match address {
         IpAddr::V4(address) => address.is_link_local(),
-        // One cloud serves credentials at `AWS_METADATA` in IPv6.
+        // `AWS_METADATA` is not link-local, but counts as such, because AWS serves credentials there.
         IpAddr::V6(address) => {
             embedded(address).is_some_and(|address| address.is_link_local())
                 || address.is_unicast_link_local()

@@ -6,6 +6,7 @@ use time::OffsetDateTime;
 /// until one succeeds. Probes do not count as attempts of their event. Each process has a circuit breaker of its own.
 #[derive(Debug, Default)]
 pub(crate) struct Circuit {
+    /// Number of failed deliveries in a row.
     failures: u32,
     /// Time of the next probe. `None` means that the circuit is closed.
     probe_at: Option<Instant>,

@@ -45,7 +45,7 @@ pub struct Failure {
     pub is_final: bool,
 }
 
-/// Maximum size of a response in bytes. Its body is read only so that the connection can be reused.
+/// Maximum number of bytes that are read of a response. Its body is read only so that the connection can be reused.
 const ANSWER_BYTES_MAX: usize = 16 * 1024;
 
 impl EndpointClient {
@@ -121,9 +121,9 @@ fn judge(status: StatusCode, headers: &HeaderMap) -> Attempt {
     match status.as_u16() {
         200..=299 => Attempt::Delivered,
         410 => Attempt::Gone,
-        // Statuses that describe the event are final, because a retry would fail as well. All others may describe a
-        // mistake at the receiver that can be corrected: many return 400 if they cannot verify the signature, as the
-        // examples of Standard Webhooks do.
+        // Statuses that find fault with the event itself (its size, media type, content or headers) are final, because
+        // a retry would fail as well. All others may describe a mistake at the receiver that can be corrected: many
+        // return 400 if they cannot verify the signature, as the examples of Standard Webhooks do.
         413 | 415 | 422 | 431 => Attempt::Failed(Failure { why, retry_after: None, is_final: true }),
         _ => Attempt::Failed(Failure::transient(why, retry_after(headers, SystemTime::now().into()))),
     }
@@ -134,10 +134,10 @@ fn judge(status: StatusCode, headers: &HeaderMap) -> Attempt {
 fn retry_after(headers: &HeaderMap, now: OffsetDateTime) -> Option<Duration> {
     let text = headers.get(RETRY_AFTER)?.to_str().ok()?.trim();
     if let Ok(seconds) = text.parse() {
-        return Some(Duration::from_secs(seconds)).filter(|rest| !rest.is_zero());
+        return Some(Duration::from_secs(seconds)).filter(|pause| !pause.is_zero());
     }
     let date = OffsetDateTime::parse(&text.replace("GMT", "+0000"), &Rfc2822).ok()?;
-    Duration::try_from(date - now).ok().filter(|rest| !rest.is_zero())
+    Duration::try_from(date - now).ok().filter(|pause| !pause.is_zero())
 }
 
 #[cfg(test)]

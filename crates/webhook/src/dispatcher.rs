@@ -16,12 +16,15 @@ use crate::endpoint_state::EndpointState;
 use crate::metrics::WebhookMetrics;
 
 /// Delivers the events of one endpoint: consumes its queue, posts each event, and acknowledges, retries or parks it.
-/// Endpoints share no state, so that one cannot delay another.
+/// Endpoints share no state, so that one cannot delay another. This file has the loop, and `settle_delivery.rs` handles
+/// the result of each delivery.
 pub(crate) struct Dispatcher {
     pub(crate) broker: Broker,
     pub(crate) client: Arc<EndpointClient>,
+    /// Lanes in which events wait for their next attempt.
     pub(crate) lanes: Lanes,
     pub(crate) publisher: Publisher,
+    /// Table in which the dispatcher stops its endpoint after a response with status 410.
     pub(crate) store: StoppedEndpoints,
     /// True if the endpoint is stopped. `None` until the database was read.
     pub(crate) stopped: watch::Receiver<Option<bool>>,
@@ -29,6 +32,7 @@ pub(crate) struct Dispatcher {
     /// State of the endpoint for the console.
     pub(crate) state: Arc<EndpointState>,
     pub(crate) step_log: StepLog,
+    /// Time between two probes while the circuit is open.
     pub(crate) probe_interval: Duration,
     /// End of the pause that the endpoint has requested.
     pub(crate) paused_until: Option<Instant>,
@@ -49,7 +53,8 @@ pub(crate) struct Delivery {
 /// The reason for the end of a session, which is one subscription to the endpoint's queue.
 enum SessionEnd {
     Shutdown,
-    /// The endpoint was stopped or paused, or it works again.
+    /// The endpoint was stopped or paused, or its circuit has opened or closed. The next session starts after the wait
+    /// and with the prefetch that the new state requires.
     Changed,
     /// A server failed: the log message, and the error.
     Failed(&'static str, String),
@@ -126,7 +131,7 @@ impl Dispatcher {
         let stopped = async move { drop(watched.wait_for(|stopped| *stopped != Some(false)).await) };
         tokio::pin!(stopped);
         let mut end = None;
-        let mut has_failed = false;
+        let mut has_settling_failed = false;
         while end.is_none() || !deliveries.is_empty() {
             self.state.set_in_flight(deliveries.len());
             let receives = end.is_none() && deliveries.len() < concurrency;
@@ -134,16 +139,18 @@ impl Dispatcher {
                 biased;
                 Some(delivery) = deliveries.join_next(), if !deliveries.is_empty() => {
                     let delivery = delivery.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()));
-                    if has_failed && !matches!(delivery.attempt, Attempt::Delivered) {
-                        // Publishing the event for a retry would probably fail too, and only after a timeout. The event
-                        // stays unacknowledged, so the broker delivers it again.
+                    if has_settling_failed && !matches!(delivery.attempt, Attempt::Delivered) {
+                        // Settling an earlier delivery has failed, so publishing this event for a retry would probably
+                        // fail too, and only after a timeout. The event stays unacknowledged, so the broker delivers it
+                        // again.
                         continue;
                     }
                     match self.settle(queue, delivery, is_probe).await {
+                        // {} => `settle` returns whether this session may receive further events.
                         Ok(true) => {}
                         Ok(false) => drop(end.get_or_insert(SessionEnd::Changed)),
                         Err(error) => {
-                            has_failed = true;
+                            has_settling_failed = true;
                             end.get_or_insert(SessionEnd::Failed(SETTLE_FAILURE, error));
                         }
                     }

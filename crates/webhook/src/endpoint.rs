@@ -15,7 +15,7 @@ pub struct Endpoint {
     pub url: Url,
     /// Types of events to deliver, or patterns as in topic exchanges.
     pub types: Vec<String>,
-    /// Keys that sign the deliveries: one or two of each kind.
+    /// Keys that sign the deliveries: at least one, and at most two shared and two private ones.
     pub keys: Vec<Key>,
     /// Time limit for a response.
     pub timeout: Duration,
@@ -62,7 +62,7 @@ pub enum BadEndpoint {
 }
 
 impl Endpoint {
-    /// Default time limit for a response. The specification recommends 15 to 30 seconds.
+    /// Default time limit for a response. Standard Webhooks recommends 15 to 30 seconds.
     pub const TIMEOUT: Duration = Duration::from_secs(15);
     /// Maximum time limit for a response.
     pub const TIMEOUT_MAX: Duration = Duration::from_secs(30);
@@ -81,7 +81,7 @@ impl Endpoint {
         if let Some(bad) = self.types.iter().find(|text| !is_pattern(text)) {
             return Err(BadEndpoint::BadType(bad.clone()));
         }
-        if let Some(unknown) = self.types.iter().find(|text| !is_of_an_event(text)) {
+        if let Some(unknown) = self.types.iter().find(|text| !can_match_an_event(text)) {
             return Err(BadEndpoint::UnknownType(unknown.clone(), EventKind::ALL.map(EventKind::as_str).join(", ")));
         }
         let shared = self.keys.iter().filter(|key| matches!(key, Key::Shared(_))).count();
@@ -144,6 +144,7 @@ fn is_media_type(text: &str) -> bool {
     is_visible && text.split_once('/').is_some_and(|(kind, rest)| !kind.is_empty() && !rest.trim().is_empty())
 }
 
+/// Returns true if the text is a valid pattern of event types: words, `*` or `#`, separated by dots.
 fn is_pattern(text: &str) -> bool {
     let is_word = |word: &str| {
         matches!(word, "*" | "#")
@@ -154,8 +155,9 @@ fn is_pattern(text: &str) -> bool {
 }
 
 /// Returns true if an event can match the pattern.
-fn is_of_an_event(pattern: &str) -> bool {
-    // The kind of a timer may be any word, so it may be one of the pattern's own.
+fn can_match_an_event(pattern: &str) -> bool {
+    // The events of timers have the type `timer.KIND`, where the kind may be any word. So each word of the pattern is
+    // tried as a kind.
     let timers = pattern.split('.').map(|kind| format!("timer.{kind}"));
     let mut types = EventKind::ALL.iter().map(|kind| kind.as_str().to_owned()).chain(timers);
     types.any(|event_type| broker::topic_matches(pattern, &event_type))

@@ -24,7 +24,9 @@ pub(crate) struct EndpointState {
 struct Status {
     open_since: Option<OffsetDateTime>,
     next_probe: Option<Instant>,
+    /// Time and description of the last failed delivery.
     fault: Option<(OffsetDateTime, String)>,
+    /// Number of deliveries that are under way.
     in_flight: u64,
 }
 
@@ -80,7 +82,7 @@ impl EndpointState {
     fn circuit(&self) -> CircuitState {
         let status = self.status();
         let (fault_at, fault) = status.fault.clone().unzip();
-        let rest = |at: Instant| OffsetDateTime::now_utc() + at.saturating_duration_since(Instant::now());
+        let wall_time = |at: Instant| OffsetDateTime::now_utc() + at.saturating_duration_since(Instant::now());
         CircuitState {
             failures: 0,
             answered_at: None,
@@ -88,7 +90,7 @@ impl EndpointState {
             name: self.name.clone(),
             call: String::new(),
             open_since: status.open_since,
-            next_probe: status.next_probe.map(rest),
+            next_probe: status.next_probe.map(wall_time),
             fault,
             fault_at,
             in_flight: status.in_flight,

@@ -56,7 +56,7 @@ pub fn read_endpoints(path: &Path) -> Result<Vec<Endpoint>, BadFile> {
             message if message.contains("map, expected a sequence") => {
                 "write [[endpoint]] with two brackets".to_owned()
             }
-            message => without_text(message),
+            message => without_quoted_text(message),
         };
         BadFile(format!("{} is not valid: line {line}: {message}", path.display()))
     };
@@ -98,8 +98,8 @@ fn endpoint(entry: Entry) -> Result<Endpoint, String> {
     Ok(endpoint)
 }
 
-/// Removes quotations from an error message, because they may contain a key in the wrong place.
-fn without_text(message: &str) -> String {
+/// Removes quoted values from an error message, because one may be a key that was written into the wrong setting.
+fn without_quoted_text(message: &str) -> String {
     match (message.find('"'), message.rfind('"')) {
         (Some(first), Some(last)) if first < last => format!("{}\"…\"{}", &message[..first], &message[last + 1..]),
         _ => message.to_owned(),

@@ -21,7 +21,8 @@ struct Consequence {
     goes_on: bool,
 }
 
-/// Time until an endpoint that refuses every event is tried again. One that does not answer is paused for longer.
+/// Time until the next probe if the circuit is open and the endpoint has refused an event for good. After any other
+/// failure, the next probe waits for the whole `probe_interval`.
 const REFUSAL_PAUSE: Duration = Duration::from_secs(1);
 
 impl Dispatcher {
@@ -105,7 +106,8 @@ impl Dispatcher {
         Ok(Consequence { outcome: DeliveryOutcome::Gone, follow_up: Some(message.requeued()), goes_on: false })
     }
 
-    /// Returns true if the endpoint has accepted another event since an earlier attempt to deliver this one.
+    /// Returns true if the endpoint has accepted another event since an earlier attempt to deliver this one. `since`
+    /// selects that attempt: the first or the last.
     fn accepted_others(&self, message: &WebhookMessage, since: fn(&Attempts) -> Option<OffsetDateTime>) -> bool {
         let attempts = message.attempts();
         attempts.made > 0 && self.circuit.has_succeeded_since(since(attempts).unwrap_or(OffsetDateTime::UNIX_EPOCH))
@@ -114,7 +116,7 @@ impl Dispatcher {
     /// Parks an event that the endpoint refuses while it accepts others.
     fn park_refused(&mut self, message: &WebhookMessage, why: &str) -> Consequence {
         self.circuit.refused();
-        let attempts = message.attempts().clone().plus_exactly(OffsetDateTime::now_utc(), &unclear(why));
+        let attempts = message.attempts().clone().plus_exactly(OffsetDateTime::now_utc(), &retry_reason(why));
         let parked = message.parked(ParkReason::WebhookRefused, why, &attempts);
         self.state.failed(why);
         if let Some(more) = self.warnings.lets_through(why) {
@@ -129,6 +131,8 @@ impl Dispatcher {
     fn retry_or_park(&mut self, message: &WebhookMessage, failure: &Failure, is_probe: bool) -> Consequence {
         let Failure { why, retry_after, is_final } = failure;
         let is_last = delay_after(message.attempts().made + 1, *retry_after).is_none();
+        // Failures of probes and failures while the circuit is open are blamed on the endpoint. The last attempt counts
+        // only if the endpoint has accepted other events, so that an outage alone parks no event.
         let is_counted =
             !is_probe && !self.circuit.is_open() && (!is_last || self.accepted_others(message, Attempts::first_at));
         let goes_on = self.count_failure(failure);
@@ -138,13 +142,14 @@ impl Dispatcher {
                 let hop = self.lanes.at_least(pause.min(RETRY_AFTER_MAX));
                 message.delayed(hop, message.attempts(), now + hop.wait())
             };
-            // An event that may itself be at fault is delayed for longer, so that it does not block the others.
+            // An event that was refused for good or has only one attempt left may itself be at fault. It waits in a
+            // lane for five probe intervals, so that other events serve as probes meanwhile.
             let suspect_pause = (*is_final || is_last).then_some(self.probe_interval * 5);
             let pause = retry_after.filter(|pause| *pause > self.probe_interval).or(suspect_pause);
             let follow_up = Some(pause.map_or_else(|| message.requeued(), delayed));
             return Consequence { outcome: DeliveryOutcome::Probed, follow_up, goes_on };
         }
-        let attempts: Attempts = message.attempts().clone().plus_exactly(now, &unclear(why));
+        let attempts: Attempts = message.attempts().clone().plus_exactly(now, &retry_reason(why));
         let endpoint = &self.client.endpoint().name;
         let Some(delay) = delay_after(attempts.made, *retry_after) else {
             let (made, event) = (attempts.made, message.event_id());
@@ -182,6 +187,6 @@ impl Dispatcher {
 }
 
 /// Returns the reason of a failed attempt, in the form that the message's history of attempts stores.
-fn unclear(why: &str) -> RetryReason {
+fn retry_reason(why: &str) -> RetryReason {
     RetryReason::Unclear(why.to_owned())
 }

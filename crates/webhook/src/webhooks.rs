@@ -144,8 +144,8 @@ impl Webhooks {
         }
     }
 
-    /// Reads from the database which endpoints are stopped, and reports that to their dispatchers. While the database
-    /// is down nothing changes.
+    /// Reads from the database which endpoints are stopped, and reports that to their dispatchers. `senders` has the
+    /// name of each endpoint with the channel to its dispatcher. While the database is down nothing changes.
     async fn update_stopped(&self, senders: &[(String, watch::Sender<Option<bool>>)]) {
         let stopped = match self.store.all().await {
             Ok(stopped) => stopped,

@@ -11,8 +11,8 @@ use tokio_util::sync::CancellationToken;
 use crate::call::retry_until::{Interrupted, RetryUntil};
 use crate::resolve::shared_timers::{COMMANDS_PROBLEM, SharedTimers};
 
-/// Executes the commands about timers that services send through RabbitMQ. A message is acknowledged after its effect
-/// is committed.
+/// `CommandHandler` executes the commands to arm and cancel timers that services send through RabbitMQ. A message may
+/// hold several commands. It is acknowledged after each of them was committed, parked, or published again for a retry.
 pub struct CommandHandler {
     broker: Broker,
     timers: SharedTimers,
@@ -60,6 +60,7 @@ impl CommandHandler {
     async fn session(&mut self, delays: &mut Delays) -> Result<(), String> {
         if self
             .retry_until
+            // No error counts as an answer, so this waits until the database is ready or the process stops.
             .retry(COMMANDS_PROBLEM, |_| false, || self.timers.timers.ready_for_commands())
             .await
             .is_err()
@@ -94,8 +95,8 @@ impl CommandHandler {
         }
     }
 
-    /// Publishes until all messages are confirmed. If the commands returned to their queue instead, they would be
-    /// executed twice.
+    /// Publishes until all messages are confirmed. Giving up would return the received messages to their queue, and
+    /// their successful commands would be executed twice.
     async fn publish(&mut self, mut messages: Vec<OutgoingMessage>) -> Result<(), Interrupted> {
         let mut delays = Policy::RECONNECT.delays();
         while let Err(error) = self.publisher.publish_remaining(&mut messages, Clone::clone).await {

@@ -1,3 +1,6 @@
+//! Prometheus metrics of this crate. The macro `metrics_table!` (`metrics/table.rs`) turns each line of the first table
+//! into a field and a registered metric of the same name.
+
 mod close_lateness;
 mod outcome_counts;
 mod table;

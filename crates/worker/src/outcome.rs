@@ -18,7 +18,8 @@ pub(crate) struct BatchOutcome<I = OrderId> {
     pub(crate) rechecks: Vec<Recheck>,
     /// Time of the order store.
     pub(crate) time: ServerTime,
-    /// True if the time was read with the last reply. It may otherwise be late by the duration of a close.
+    /// True if `time` comes from a load. It is false if `time` comes from a close without a load: it may then lag by
+    /// the duration of that close, so pipelines do not adjust their clock to it.
     pub(crate) is_time_exact: bool,
 }
 

@@ -22,7 +22,8 @@ const SKEW_MAX: time::Duration = time::Duration::seconds(5);
 
 const DELAYED_ADVICE: &str = "have the publisher leave out the header `x-opt-delivery-time`; workers log its `app_id`";
 
-/// Returns the faults. `clock` is the database's time, and the instant at which it was read.
+/// Returns a finding for each node with an alarm, each queue with stuck or delayed messages, and a wrong clock of the
+/// broker. `clock` is the database's time, and the instant at which it was read.
 pub(crate) async fn alarms(
     management: &Management,
     vhost: &str,
@@ -42,7 +43,8 @@ pub(crate) async fn alarms(
             let problem = format!("holds {} expired messages that no queue accepts", queue.held());
             findings.push(Finding::new(&object, problem, advice));
         }
-        // A policy for delayed retries is another fault, which `overdue topology verify` names.
+        // Messages are delayed either by their publisher's header or by a policy for delayed retries. Only the header
+        // is reported here, because `overdue topology verify` reports the policy.
         if queue.messages_delayed > 0 && queue.effective("delayed-retry-type").is_null() {
             let problem = format!(
                 "delays {} messages until their own delivery time: their orders close late",
@@ -61,15 +63,15 @@ pub(crate) async fn alarms(
     Ok(findings)
 }
 
-/// Returns the difference between the broker's clock and `now` if it is too large. The time that the response took is
-/// uncertain.
+/// Returns the difference between the broker's clock and `now` if it is too large. The broker read its clock at an
+/// unknown moment of the request, so `response_time` is added to the tolerance.
 fn skew(broker: OffsetDateTime, now: OffsetDateTime, response_time: Duration) -> Option<time::Duration> {
     let skew = broker - now;
     (skew.abs() > SKEW_MAX + response_time).then_some(skew)
 }
 
-/// Returns the queues, and the names of those whose expired messages are stuck. A busy lane may hold some at any
-/// moment, but not at each check.
+/// Returns the queues, and the names of those whose expired messages are stuck. A busy lane briefly holds expired
+/// messages while it passes them on, so a queue counts as stuck only if it holds some at every check.
 async fn stuck_queues(
     management: &Management,
     vhost: &str,

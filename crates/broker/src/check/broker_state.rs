@@ -15,7 +15,7 @@ pub(crate) struct BrokerState {
     version: String,
     /// Number of nodes in the cluster.
     nodes: usize,
-    /// `None` if the user lacks the right to list them.
+    /// The broker's feature flags, or `None` if the user lacks the right to list them.
     pub(crate) feature_flags: Option<Vec<FeatureFlag>>,
     bindings: Vec<BindingState>,
     queues: Vec<QueueState>,
@@ -45,8 +45,8 @@ const LATE_REDELIVERY: &str =
 
 const DECLARE: &str = "run `overdue topology declare`";
 
-/// Minimum for the broker's limit on unacknowledged messages. A worker holds them for a quarter of an hour while a
-/// server is down, and the rest is reserve.
+/// Minimum for `consumer-timeout`, the time for which the broker lets a message stay unacknowledged. A worker holds
+/// messages for 15 minutes while a server is down, and five more minutes are a reserve.
 const CONSUMER_TIMEOUT_MIN_MS: i64 = 20 * 60 * 1000;
 
 /// Maximum for the time after which the broker returns the messages of a crashed node's consumers.
@@ -100,8 +100,8 @@ impl BrokerState {
         notes
     }
 
-    /// Returns a note if a cluster may return the messages of a crashed node's consumers late. The management API shows
-    /// policies and arguments, but not the settings of the nodes.
+    /// Returns a note if a cluster may return the messages of a crashed node's consumers late. This is a note and not a
+    /// fault, because the nodes' configuration may set a shorter time, which the management API does not show.
     fn late_return_note(&self, topology: &Topology, vhost: &str) -> Option<Finding> {
         let is_late = |queue: &&QueueState| {
             let timeout = queue.effective("consumer-disconnected-timeout").as_i64();
@@ -119,8 +119,8 @@ impl BrokerState {
         Some(Finding::new(format!("RabbitMQ {}", self.version), problem, advice))
     }
 
-    /// Returns Overdue's queues that are not part of this topology. Endpoints' queues do not count, because their
-    /// settings are in a file that may not be given here.
+    /// Returns Overdue's queues that are not part of this topology. The queues of webhook endpoints do not count,
+    /// because the command may have been started without the file that lists the endpoints.
     pub(crate) fn left_over(&self, topology: &Topology) -> impl Iterator<Item = &QueueState> {
         self.queues.iter().filter(|queue| {
             queue.name.starts_with("overdue.v")
@@ -151,14 +151,15 @@ impl BrokerState {
         let object = format!("queue {}", queue.name);
         let mut findings = Vec::new();
         for (name, harm) in CHECKED_ARGUMENTS {
-            let (is, wanted) = (live.effective(name), &queue.arguments[format!("x-{name}")]);
-            if is != wanted {
+            let (actual, wanted) = (live.effective(name), &queue.arguments[format!("x-{name}")]);
+            if actual != wanted {
                 let by_policy = !live.effective_policy_definition[name].is_null();
-                let problem = format!("the effective {name} is {is}, not {wanted}: {harm}");
+                let problem = format!("the effective {name} is {actual}, not {wanted}: {harm}");
                 findings.push(Finding::new(&object, problem, advice(live, by_policy)));
             }
         }
-        // In later versions the consumers' own argument takes precedence.
+        // From RabbitMQ 4.3 on, the queue's `consumer-timeout` is harmless, because the argument that Overdue's
+        // consumers set (`queues/subscription.rs`) takes precedence.
         let is_in_effect = numbers_of(&self.version).is_none_or(|version| version < (4, 3, 0));
         let consumer_timeout = live.effective("consumer-timeout");
         if is_in_effect && consumer_timeout.as_i64().is_some_and(|ms| ms < CONSUMER_TIMEOUT_MIN_MS) {
@@ -208,8 +209,8 @@ fn consumer_finding(topology: &Topology, consumer: &ConsumerState) -> Option<Fin
 }
 
 /// Returns the problem of a binding that is not part of the topology, if it leads to or from one of Overdue's objects.
-/// Harmless are the bindings that every queue has to the default exchange, bindings to the exchange of events, and
-/// those of Overdue's queues for other lanes or versions.
+/// Three kinds of bindings are harmless: the one that every queue has to the default exchange, those of subscribers to
+/// the exchange of events, and those of queues that Overdue has created for other lanes or in other versions.
 fn foreign_binding_problem(topology: &Topology, binding: &BindingState) -> Option<&'static str> {
     let is_own_exchange = |name: &str| topology.exchanges.iter().any(|exchange| exchange.name == name);
     let has_own_source = is_own_exchange(&binding.source) && binding.source != EVENTS_EXCHANGE;

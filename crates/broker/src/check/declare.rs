@@ -14,15 +14,17 @@ use crate::{Broker, BrokerError, Topology};
 ///
 /// # Errors
 /// [`BrokerError::Topology`] if an object exists with other arguments. The objects before it are created.
-/// [`BrokerError::QueueLimit`] if the broker allows too few queues. None of them is created.
+/// [`BrokerError::QueueLimit`] if the broker allows too few queues. The queues that this call has created are deleted
+/// again.
 pub async fn declare(topology: &Topology, broker: &Broker) -> Result<(), BrokerError> {
     inspect(broker, "topology", async |inspection| {
         let missing = missing_queues(topology, &inspection).await?;
         let declared = declare_on(topology, &inspection.channel().await?).await;
         let declared = declared.map_err(|error| broker.error(&error));
         let Err(BrokerError::QueueLimit(refusal)) = declared else { return declared };
-        // Left there, they would take the places of those that a smaller topology needs. They are not bound yet, so
-        // they have no messages.
+        // The queue limit was reached, so the queues that this call has created are deleted again. Otherwise they would
+        // use up the limit, and a smaller topology could not be declared either. They are not bound yet, so they have
+        // no messages.
         let channel = inspection.channel().await?;
         for queue in missing {
             let deleted = channel.queue_delete(queue.into(), QueueDeleteOptions::default()).await;

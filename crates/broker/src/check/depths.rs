@@ -3,7 +3,8 @@
 use super::inspection::{Refusals, inspect};
 use crate::{Broker, BrokerError, QueueState, Topology};
 
-/// Returns the number of consumers of the due queues, which includes those of other deployments.
+/// Returns the number of consumers of the due queues, which includes the consumers of any other deployment that uses
+/// the same virtual host.
 pub async fn due_consumers(topology: &Topology, broker: &Broker) -> Result<u64, BrokerError> {
     let mut due = topology.clone();
     due.queues.retain(|queue| topology.due_queues.contains(&queue.name));

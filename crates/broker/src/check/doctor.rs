@@ -55,7 +55,8 @@ pub async fn diagnose(
 /// Checks that the user may publish to the exchanges that the roles use.
 async fn check_publishing(inspection: &Inspection<'_>, findings: &mut Vec<Finding>) -> Result<(), BrokerError> {
     for exchange in [LANES_EXCHANGE, PARKED_EXCHANGE, EVENTS_EXCHANGE] {
-        // `verify` has already reported a missing exchange. One to which the user has no right counts as existing.
+        // `verify` has already reported a missing exchange. If the lookup is refused for lack of a right, the exchange
+        // may exist, so publishing is tried all the same.
         let found = inspection.attempt(async |channel| find_exchange(exchange, channel).await).await?;
         if !matches!(found, Err(BrokerError::Topology(_))) {
             findings.extend(refusal(format!("exchange {exchange}"), inspection.try_publishing(exchange).await)?);
@@ -75,7 +76,8 @@ async fn check_consuming(
         let consume = async |channel: &Channel| {
             let QueueState { messages_ready, consumers, .. } = find_queue(queue, channel).await?;
             findings.extend(queue_finding(queue, messages_ready, consumers));
-            // The right is checked only on an empty queue, so that no message is delayed.
+            // The right to consume is tested with `basic_get`, and only on an empty queue, so that no message is
+            // delayed. A message that arrives in this very moment is returned to the queue.
             if messages_ready == 0
                 && queue != UNREADABLE_QUEUE
                 && let Some(message) = channel.basic_get(queue.into(), BasicGetOptions::default()).await?
@@ -121,7 +123,8 @@ fn queue_finding(queue: &str, messages: u64, consumers: u64) -> Option<Finding> 
 fn refusal(object: String, outcome: Result<(), BrokerError>) -> Result<Option<Finding>, BrokerError> {
     match outcome {
         Ok(()) | Err(BrokerError::Topology(_)) => Ok(None),
-        // The object exists, so a channel that closes without a reason yet also means a refusal.
+        // The AMQP library may report the closed channel (`Protocol`) before the broker's reason has arrived. The
+        // object exists, so the cause is a missing right in that case, too.
         Err(BrokerError::AccessRefused(text) | BrokerError::Protocol(text)) => {
             Ok(Some(Finding::new(object, format!("may not be used by this user ({text})"), RIGHTS_ADVICE)))
         }

@@ -1,4 +1,5 @@
-//! Finds the queues that do not accept events, so that these wait in the outbox.
+//! Finds the subscribers' queues that do not accept events, because they are full or do not respond. The events for
+//! such a queue wait in the outbox, and the relay's error does not name the queue.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -20,9 +21,11 @@ const LEADER_TIMEOUT: Duration = Duration::from_millis(250);
 /// Number of queries to a queue. It counts as silent if no answer comes sooner than [`LEADER_TIMEOUT`].
 const QUERIES: usize = 3;
 
+/// Sentence that ends the advice for a queue.
 const AFTERWARDS: &str = "The events are then delivered automatically within five minutes";
 
-/// Returns the queues that do not accept events, and the types of events for which no such queue was found.
+/// Returns a finding for each queue that does not accept events, and one for each type in `refused` for which no faulty
+/// queue was found.
 pub async fn diagnose_events(
     broker: &Broker,
     management: Option<&Management>,
@@ -51,8 +54,9 @@ pub async fn diagnose_events(
 pub struct EventQueueFault {
     /// Name of the queue.
     pub queue: String,
-    /// Reason, which continues a sentence that begins with the queue.
+    /// Reason, worded to follow the queue's name, such as "is full (7 of 7 messages) and refuses events".
     pub problem: String,
+    /// Patterns of the bindings that route events to the queue.
     patterns: Vec<String>,
 }
 
@@ -79,12 +83,13 @@ async fn load(management: &Management, vhost: &str) -> Result<(Vec<QueueState>, 
     Ok((management.queues(vhost).await?, management.bindings(vhost).await?))
 }
 
-/// Returns true if the leader of the queue does not answer. The management API shows its last figures for ever.
+/// Returns true if the leader of the queue does not answer. The test measures the time of passive declarations, because
+/// the management API keeps showing the last figures of such a queue as if it were healthy.
 async fn is_silent(inspection: &Inspection<'_>, queue: &str) -> Result<bool, BrokerError> {
     let channel = inspection.channel().await?;
     for _ in 0..QUERIES {
         let started = Instant::now();
-        // A user without a right to the queue learns nothing about it.
+        // An error, such as a missing right to the queue, is no evidence that the leader is silent.
         if find_queue(queue, &channel).await.is_err() || started.elapsed() < LEADER_TIMEOUT {
             return Ok(false);
         }
@@ -100,7 +105,7 @@ struct BoundQueue<'a> {
 }
 
 impl BoundQueue<'_> {
-    /// Returns the refused types of events that go to the queue.
+    /// Returns the entries of `refused` (event type and number of waiting events) whose type is routed to this queue.
     fn refused<'r>(&self, refused: &'r RefusedEvents) -> impl Iterator<Item = (&'r str, i64)> {
         refused
             .iter()
@@ -151,6 +156,8 @@ fn any_matches(patterns: &[impl AsRef<str>], event_type: &str) -> bool {
     patterns.iter().any(|pattern| topic_matches(pattern.as_ref(), event_type))
 }
 
+/// Returns a finding for each faulty queue, and then one for each type in `refused` that none of these queues explains.
+/// `silent` has the names of the queues whose leader did not answer.
 fn findings(bound: &[BoundQueue<'_>], refused: &RefusedEvents, silent: &BTreeSet<&str>) -> Vec<Finding> {
     let (mut findings, mut explained) = (Vec::new(), BTreeSet::new());
     for queue in bound {
@@ -174,7 +181,7 @@ fn findings(bound: &[BoundQueue<'_>], refused: &RefusedEvents, silent: &BTreeSet
     findings
 }
 
-/// Returns the finding for events whose queue is not known for certain.
+/// Returns the finding for waiting events whose faulty queue could not be identified. `queues` are the candidates.
 fn unnamed(event_type: &str, events: i64, queues: &[&str], advice: &str) -> Finding {
     let queues = if queues.is_empty() { String::new() } else { format!(" ({})", queues.join(" or ")) };
     let problem = format!("{events} events wait in the outbox, because a queue did not accept them{queues}");

@@ -24,8 +24,9 @@ impl EventRoutes {
         Ok(Self { bindings, queues })
     }
 
-    /// Returns the queues that receive events of this type, each once. Returns `None` if events cannot be sent to each
-    /// of them alone: another exchange lies between, or a queue has the name of the type (see
+    /// Returns the queues that receive events of this type, each once. Returns `None` if the relay cannot address these
+    /// queues one by one: either the events pass through another exchange, whose queues are unknown, or a queue is
+    /// named like the event type and would receive a copy of every direct message (see
     /// [`crate::OutgoingMessage::directly_to`]).
     #[must_use]
     pub fn queues(&self, event_type: &str) -> Option<BTreeSet<&str>> {

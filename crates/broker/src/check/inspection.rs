@@ -18,15 +18,17 @@ pub(super) struct Inspection<'a> {
     pub(super) connection: &'a Connection,
 }
 
-/// Objects to which the user has no right: names of exchanges, and of groups of queues. They are queried only once,
-/// because the broker logs each refusal as an error.
+/// Objects to which the user has no right: names of exchanges, and of groups of queues. A group consists of the queues
+/// whose names have the same prefix (`group_of_queue`), to which a user has the same rights. A refused object is not
+/// queried again, because the broker logs each refusal as an error.
 #[derive(Default)]
 pub(super) struct Refusals {
     names: HashSet<String>,
+    /// The most recent refusal, for a caller that needs an error to report.
     pub(super) last: Option<BrokerError>,
 }
 
-/// Does something with a connection of its own, and closes it.
+/// Opens a connection, runs `work` on it, and closes it. `purpose` is shown in RabbitMQ's list of connections.
 pub(super) async fn inspect<T>(
     broker: &Broker,
     purpose: &str,
@@ -72,6 +74,8 @@ impl Inspection<'_> {
         topology: &Topology,
         refusals: &mut Refusals,
     ) -> Result<Vec<QueueState>, BrokerError> {
+        // Each object is a pair: the name under which a refusal is remembered, and the queue's name, or `None` for an
+        // exchange.
         let mut objects: Vec<_> = topology.exchanges.iter().map(|exchange| (exchange.name, None)).collect();
         objects.extend(topology.queues.iter().map(|queue| (group_of_queue(&queue.name), Some(&queue.name))));
         let (mut channel, mut queues) = (self.channel().await?, Vec::new());

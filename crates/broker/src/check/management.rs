@@ -1,3 +1,5 @@
+//! Client of RabbitMQ's HTTP management API. `management_state.rs` defines the responses.
+
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -72,7 +74,7 @@ impl Management {
         Self { file, ..self }
     }
 
-    /// Reads the file again. Returns `None` if the login is the same.
+    /// Reads the URL's file again, and returns its login if that differs from the one that the API has refused.
     fn changed_login(&self, refused: &Login) -> Option<Login> {
         let text = text::read_again(self.file.as_ref()?)?;
         let (_, login) = parse(text::bare(&text)).ok()?;
@@ -127,7 +129,8 @@ impl Management {
         let response = self.request(path).await?;
         match response.status().as_u16() {
             200 => response.json().await.map_err(|error| self.unreachable(causes(&error))),
-            // If a proxy lies between, the refusal may be its own and not that of the API.
+            // An HTTP proxy can also respond with 401 or 403. The status counts as the API's refusal only if no proxy
+            // is used (`proxy_note` is empty), or if the response has RabbitMQ's headers.
             401 | 403 if self.client.proxy_note(&self.base).is_empty() || is_of_api(&response) => {
                 Err(ManagementError::AccessRefused)
             }
@@ -138,6 +141,7 @@ impl Management {
         }
     }
 
+    /// Sends a request. After status 401, it is sent once more if the URL's file contains another login.
     async fn request(&self, path: &[&str]) -> Result<reqwest::Response, ManagementError> {
         let verdict = |result: &Result<reqwest::Response, _>| match result {
             Ok(response) if response.status() == 401 => Verdict::Refused,

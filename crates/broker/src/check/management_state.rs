@@ -13,7 +13,7 @@ pub struct QueueState {
     pub messages: Option<u64>,
     /// Number of messages that can be delivered.
     pub messages_ready: u64,
-    /// Size of these messages in bytes.
+    /// Size of the ready messages in bytes.
     pub(crate) message_bytes_ready: u64,
     /// Number of messages that were delivered and not acknowledged.
     pub messages_unacknowledged: u64,
@@ -109,7 +109,7 @@ impl QueueState {
         match (argument.as_i64(), policy.as_i64()) {
             (Some(by_argument), Some(by_policy)) if by_policy < by_argument => policy,
             _ if argument.is_null() => policy,
-            // For the overflow, unlike the others, the policy takes precedence in a quorum queue.
+            // An argument usually takes precedence over a policy, but for `overflow` a quorum queue follows the policy.
             _ if name == "overflow" && !policy.is_null() => policy,
             _ => argument,
         }
@@ -127,8 +127,9 @@ impl QueueState {
         self.arguments.get("x-message-ttl").and_then(Value::as_u64)
     }
 
-    /// Returns the number of expired messages that the next queue has not accepted yet. There is no other sign of a
-    /// dead-lettered message that cannot be routed.
+    /// Returns the number of expired messages that the next queue has not accepted yet. RabbitMQ counts them in
+    /// `messages`, but not as ready, unacknowledged or delayed. This difference is the only sign of a dead-lettered
+    /// message that cannot be routed.
     #[must_use]
     pub fn held(&self) -> u64 {
         let others = self.messages_ready + self.messages_unacknowledged + self.messages_delayed;

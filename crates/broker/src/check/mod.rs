@@ -3,9 +3,9 @@
 //! [`declare`] creates the topology, and [`owner`] marks the virtual host as that of one database. [`ready`] checks
 //! while a role runs whether its objects exist. [`verify`] compares the broker with the topology, for which
 //! [`broker_state`] and [`version`] examine the responses of the [`management`] API, which [`management_state`]
-//! defines. [`doctor`] adds the rights of the user and the [`alarms`]. [`depths`]
-//! counts the messages in the queues, and [`users`] lists the rights of each role. All of them query the broker through
-//! an [`inspection`].
+//! defines. [`doctor`] adds the rights of the user and the [`alarms`]. [`depths`] counts the messages in the queues,
+//! and [`users`] lists the rights of each role. `event_queues` finds queues that accept no events, and `event_routes`
+//! lists the queues behind each type of event. Requests through AMQP use an [`inspection`].
 
 pub(crate) mod alarms;
 pub(crate) mod broker_state;

@@ -1,9 +1,10 @@
 //! The mark that names the database to which a virtual host belongs. Two deployments in one virtual host would consume
 //! each other's messages.
 //!
-//! The mark is a set of bindings of a queue that keeps no messages. Every role may publish to the exchange of these
-//! bindings, and the broker reports whether it could route a message by its key. So no role needs a right to read the
-//! mark.
+//! The mark is a set of bindings of a queue that keeps no messages. Their routing keys contain the identity of the
+//! database. AMQP cannot list bindings, so a process reads the mark by publishing an empty message with each key that
+//! it expects: the broker returns the message if the key is not bound. This needs only the right to publish to
+//! `overdue.lanes`, which every role has.
 
 use std::fmt;
 use std::time::Duration;
@@ -27,9 +28,9 @@ pub(crate) const OWNER_QUEUE: &str = "overdue.v1.owner";
 pub struct DatabaseIdentity {
     /// The identifier of the PostgreSQL cluster.
     pub server: String,
-    /// The number of the database.
+    /// The OID of the database.
     pub database: i64,
-    /// The number of the schema.
+    /// The OID of the schema.
     pub schema: i64,
 }
 
@@ -97,10 +98,13 @@ pub async fn compare_owner(
         result => result.map(|()| true),
     };
     let is_routed: Vec<bool> = results.into_iter().map(is_routed).collect::<Result<_, _>>()?;
+    // The first result is that of `UNBOUND`. Four results per identity follow, in the order of
+    // `DatabaseIdentity::keys`.
     let [is_all_routed, is_routed @ ..] = is_routed.as_slice() else { return Ok(None) };
     Ok((!is_all_routed).then(|| is_routed.chunks(4).map(owner).collect()))
 }
 
+/// Returns the owner, given which of an identity's four keys are bound. The most specific bound key decides.
 fn owner(is_routed: &[bool]) -> VhostOwner {
     match is_routed {
         [_, _, _, true] => VhostOwner::Same,

@@ -2,7 +2,8 @@
 //!
 //! A passive declaration checks that an object exists. It needs different rights in different versions: none before
 //! RabbitMQ 4.2.6, the right to configure the object in 4.2.6 and 4.3.0, and any right to it since 4.2.7 and 4.3.1. A
-//! refusal therefore does not mean that the object is missing. If it is, publishing or consuming fails later.
+//! refusal therefore does not mean that the object is missing. A refused object is skipped, and if it is missing after
+//! all, publishing or consuming fails later.
 
 use std::time::Duration;
 
@@ -31,8 +32,9 @@ pub async fn check_presence(topology: &Topology, broker: &Broker) -> Result<(), 
 pub struct BrokerProbe {
     broker: Broker,
     topology: Topology,
-    /// A connection that the broker has blocked. It cannot be closed before the broker reads again, and each new one
-    /// would be blocked as well.
+    /// The connection of an earlier check, if the broker has blocked it. It is kept, and shows later checks whether the
+    /// block lasts, because it cannot be closed before the broker reads again, and each new one would be blocked as
+    /// well.
     blocked: Option<Connection>,
     refusals: Refusals,
 }
@@ -71,7 +73,8 @@ impl BrokerProbe {
         let inspection = Inspection { broker: &self.broker, connection };
         inspection.find_all(&self.topology, &mut self.refusals).await?;
         match timeout(BLOCKED_WITHIN, inspection.try_publishing(LANES_EXCHANGE)).await {
-            // A role without this right does not publish.
+            // A refusal counts as ready, because a role whose user lacks this right does not publish to the lanes. The
+            // AMQP library may report the refusal as a closed channel (`Protocol`).
             Ok(Ok(()) | Err(BrokerError::AccessRefused(_) | BrokerError::Protocol(_))) => Ok(()),
             Ok(Err(error)) => Err(error),
             Err(_) => Err(BrokerError::Blocked),

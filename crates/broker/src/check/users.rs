@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 /// (<https://www.rabbitmq.com/docs/access-control#authorisation>).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BrokerUser {
-    /// Name after the purpose: `overdue-publisher`, `overdue-timers`, `overdue-relay`, `overdue-worker`,
-    /// `overdue-webhooks` or `overdue-operator`.
+    /// Name of the user, which states its purpose: `overdue-publisher`, `overdue-timers`, `overdue-relay`,
+    /// `overdue-worker`, `overdue-webhooks` or `overdue-operator`.
     pub name: &'static str,
     /// Objects that the user may create and delete.
     pub configure: &'static str,
@@ -30,13 +30,15 @@ pub fn users() -> [BrokerUser; 6] {
     let workers_read = format!("^overdue[.]v1[.](parked|commands|due[.]({kinds})([.][0-9]+)?)$");
     let user = |name, write, read: &str| BrokerUser { name, configure: NOTHING, write, read: read.into(), tags: "" };
     [
-        // Services that publish order IDs themselves may not publish events, because subscribers trust those.
+        // Services that publish order IDs themselves may not publish events, because subscribers trust every event to
+        // come from Overdue.
         user("overdue-publisher", "^overdue[.]delay$", NOTHING),
         // Services that only arm and cancel timers need no other right.
         user("overdue-timers", "^overdue[.]commands$", NOTHING),
         user("overdue-relay", "^overdue[.](lanes|events)$", NOTHING),
         user("overdue-worker", "^overdue[.](lanes|parked|unreadable|commands)$", &workers_read),
-        // Events that could not be delivered are published to a lane.
+        // The role `webhooks` writes to the lanes, because an event that could not be delivered waits in one for its
+        // retry.
         user("overdue-webhooks", "^overdue[.](lanes|parked)$", "^overdue[.]v1[.]webhook[.]"),
         // The commands `topology`, `doctor` and `parked` use this one. Binding a queue needs the rights to write to it
         // and to read the exchange.

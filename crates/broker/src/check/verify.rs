@@ -66,6 +66,7 @@ pub async fn verify(
     Ok(verification)
 }
 
+/// Adds the results of the checks that need the management API to `verification`.
 fn verify_state(topology: &Topology, broker: &Broker, state: &BrokerState, verification: &mut Verification) {
     verification.findings.extend(state.compare(topology));
     verification.notes.extend(state.notes(topology, &quoted(broker.vhost())));
@@ -76,8 +77,8 @@ fn verify_state(topology: &Topology, broker: &Broker, state: &BrokerState, verif
     }
 }
 
-/// Returns the finding for a queue that these settings do not use. Processes with earlier settings may use it, during
-/// an upgrade or after a rollback.
+/// Returns the finding for a queue of Overdue that is not part of the current topology. Processes with earlier settings
+/// may use it, during an upgrade or after a rollback.
 fn left_over(broker: &Broker, queue: &QueueState) -> Finding {
     let advice = match queue.messages {
         Some(0) if queue.consumers > 0 => {
@@ -133,8 +134,9 @@ async fn verify_by_amqp(
             declare_queue(queue, channel).await
         };
         let Err(error) = inspection.attempt(declare).await? else { continue };
-        // The queue must be deleted and declared again, but not while it has messages. AMQP counts ready messages only,
-        // and neither unacknowledged ones nor expired ones that the next queue has not accepted.
+        // A queue with other arguments must be deleted and declared again, but not while it has messages. Only the
+        // management API (`state`) can show that it is empty, because AMQP counts neither unacknowledged messages nor
+        // expired ones that the next queue has not accepted.
         let replace = || match state.and_then(|state| state.messages(&queue.name)).map(|all| all.max(ready)) {
             Some(0) => {
                 commands.push(delete(inspection.broker, &queue.name));

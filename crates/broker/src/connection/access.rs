@@ -1,3 +1,5 @@
+//! Everything that is needed to log in to the broker, as read from the URL and the certificate files.
+
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -11,7 +13,7 @@ use crate::BrokerError;
 /// Nodes, login and certificates with which `Broker` connects. It is replaced if the URL's file or a certificate
 /// changes.
 pub(crate) struct Access {
-    /// The URL with one of the nodes.
+    /// The URL with the first node. `Broker` replaces its host and port for each node that it tries.
     pub(crate) uri: AMQPUri,
     /// Hosts and ports of the nodes.
     pub(crate) nodes: Vec<(String, u16)>,
@@ -26,7 +28,8 @@ pub(crate) struct Access {
 const HEARTBEAT_S: u16 = 15;
 
 impl Access {
-    /// Reads the URL and the certificates that it names. `ca_file` has authorities in addition to those.
+    /// Reads the URL and the certificates that it names. `ca_file` contains authorities that are trusted in addition to
+    /// those in the URL's `cacertfile`.
     pub(crate) fn new(url: &SecretString, ca_file: Option<&PathBuf>) -> Result<Self, BrokerError> {
         let AmqpUrl { mut uri, hosts: nodes, ca_file: url_ca_file, identity_files, connect_timeout } =
             url.expose_secret().parse().map_err(BrokerError::BadUrl)?;

@@ -1,3 +1,5 @@
+//! Parser of the broker's URL, which may name several nodes of a cluster.
+
 use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
@@ -28,6 +30,8 @@ impl FromStr for AmqpUrl {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
+        // An `@` after the hosts usually means that an unescaped character has cut the password in two. This is checked
+        // first, because later errors would quote the rest of the password.
         if after_hosts(text).contains('@') {
             return Err(
                 "after the hosts, write @ as %40; in a user or password, write / as %2F, ? as %3F, and # as %23"
@@ -123,8 +127,8 @@ fn authority(text: &str) -> (usize, usize) {
     (start, text[start..].find(['/', '?', '#']).map_or(text.len(), |length| start + length))
 }
 
-/// Returns the part after the hosts: virtual host and parameters. If a password contains `/`, `?` or `#`, its end is
-/// here, too.
+/// Returns the part after the hosts: virtual host and parameters. If a password contains an unescaped `/`, `?` or `#`,
+/// the result begins at that character.
 fn after_hosts(text: &str) -> &str {
     &text[authority(text).1..]
 }

@@ -1,3 +1,6 @@
+//! `Broker` opens all connections and channels to RabbitMQ. Checks and `SeparatePublisher` get a connection of their
+//! own. Consumers and other publishers get a channel of a shared connection (`shared.rs`).
+
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -35,7 +38,7 @@ pub struct BrokerSettings {
 /// A virtual host of RabbitMQ. Clones share the connections of their consumers and publishers.
 #[derive(Clone)]
 pub struct Broker {
-    /// Replaced when the URL's file, or a certificate, has changed.
+    /// Nodes, login and certificates. They are replaced when the URL's file, or a certificate, has changed.
     access: Arc<Reloadable<Access>>,
     settings: Arc<BrokerSettings>,
     /// File that contains the URL, if it comes from one.
@@ -95,7 +98,7 @@ impl Broker {
         &self.settings.id_fields
     }
 
-    /// Returns the hosts and ports of the nodes, for messages.
+    /// Returns the hosts and ports of the nodes, for errors and log lines.
     #[must_use]
     pub fn address(&self) -> &str {
         &self.address
@@ -116,7 +119,7 @@ impl Broker {
             None => self.settings.url.clone(),
         };
         let access = Access::new(&url, self.settings.ca_file.as_ref()).ok()?;
-        // The messages in another virtual host belong to another deployment.
+        // A new URL with another virtual host is ignored, because the messages there belong to another deployment.
         (access.sources != tried.sources && access.uri.vhost == self.vhost).then_some(access)
     }
 
@@ -125,8 +128,9 @@ impl Broker {
         self.connect_as(purpose, Some(QUERY_FRAME_BYTES)).await
     }
 
-    /// Opens a channel on the connection that all consumers share. It publishes nothing, because a broker that is low
-    /// on memory or disk reads nothing from publishers, not even acknowledgements.
+    /// Opens a channel on the connection that all consumers share. Nothing is published on that connection, because a
+    /// broker that is low on memory or disk stops reading from a connection that publishes, and would then miss its
+    /// acknowledgements, too.
     pub(crate) async fn consumer_channel(&self) -> Result<SharedChannel, BrokerError> {
         self.shared_channel("consumers", Some(CONSUMER_FRAME_BYTES)).await
     }
@@ -158,7 +162,8 @@ impl Broker {
         if let Ok(channel) = self.channel(&connection.connection).await {
             return Ok(SharedChannel { connection, channel });
         }
-        // The connection may be dead, or have as many channels as the broker allows.
+        // No channel could be opened: the connection may be dead, or have as many channels as the broker allows. It is
+        // marked as suspect, so that the second attempt uses a new connection.
         connection.suspect();
         let connection = slot.connection(SharedConnection::is_usable, connect).await?;
         let channel = self.channel(&connection.connection).await?;

@@ -1,3 +1,5 @@
+//! Errors of the broker, their conversion from those of the AMQP library, and which of them are temporary outages.
+
 use std::io;
 
 use lapin::ErrorKind;
@@ -77,7 +79,8 @@ impl BrokerError {
             ErrorKind::ProtocolError(amqp) => {
                 let text = amqp.get_message().as_str().to_owned();
                 match amqp.kind() {
-                    // The broker has no codes of their own for these (`rabbit_reader`, `rabbit_channel`).
+                    // The two limits are recognised by their text, because RabbitMQ has no error codes for them (see
+                    // its modules `rabbit_reader` and `rabbit_channel`).
                     _ if text.contains("connection limit") => Self::ConnectionLimit(text),
                     _ if text.contains("queue limit") => Self::QueueLimit(text),
                     // NOT_ALLOWED is the reply if the virtual host does not exist, or the user has no access to it.
@@ -109,7 +112,8 @@ impl BrokerError {
     pub fn is_outage(&self) -> bool {
         match self {
             Self::Timeout { .. } | Self::Unreachable { .. } | Self::ConnectionLimit(_) | Self::Blocked => true,
-            // A queue without a leader, or on a node that does not run, counts as not found.
+            // RabbitMQ also reports NOT_FOUND for a queue that exists, but has no leader or is on a node that does not
+            // run. Only the text shows the difference.
             Self::Topology(text) => text.contains("due to timeout") || text.contains("is down or inaccessible"),
             // The virtual host is down, the broker stops, or the connection broke while it was opened or used.
             Self::Protocol(text) => {

@@ -2,11 +2,12 @@
 //!
 //! Any publisher can send properties that are not UTF-8, or headers nested so deeply that reading them overflows a
 //! thread's stack. The library would close its connection, or the process would crash, and the broker would deliver the
-//! message again. The guard replaces such properties by a header that contains their bytes. A larger stack for that
-//! thread would not help, because copying and dropping the headers is recursive, too, and happens on other threads.
+//! message again. The guard replaces such properties by a header that contains their bytes. A larger stack for the
+//! library's thread would not help, because copying and dropping the headers is recursive, too, and happens on other
+//! threads.
 //!
 //! RabbitMQ sends all properties of a message in one frame of any size, but the library closes a connection when a
-//! frame is larger than agreed. A message that is too large for that loses its largest headers.
+//! frame is larger than agreed. If the properties exceed the agreed size, the guard removes the largest headers.
 //!
 //! The layout of frames and properties is that of AMQP 0-9-1
 //! (<https://www.rabbitmq.com/resources/specs/amqp0-9-1.pdf>, sections 2.3.5, 4.2.3 to 4.2.6).
@@ -29,9 +30,10 @@ pub(crate) const UNREADABLE_KEY_HEADER: &str = "x-overdue-unreadable-key";
 pub(crate) struct FrameGuard {
     /// Bytes of a frame that has not arrived completely.
     partial: Vec<u8>,
-    /// Number of bytes of the current frame that are still to be passed on unread.
+    /// Number of bytes that remain of a frame that the guard passes on without inspecting it, such as a message's body.
     unread: usize,
-    /// Original routing keys, by channel, of messages whose properties arrive next.
+    /// Routing keys that were not UTF-8, by channel. Each is kept until the message's properties arrive in the
+    /// channel's next frame, and is then added to them as a header.
     unreadable_keys: HashMap<u16, Vec<u8>>,
     frame_bytes_max: usize,
 }
@@ -47,7 +49,7 @@ const HEADER: u8 = 2;
 /// MiB, and one that was published through AMQP 1.0 may consist of properties alone.
 const READ_BYTES_MAX: usize = 20 * 1024 * 1024;
 
-/// Maximum frame size until the broker names another.
+/// Maximum frame size if the client requests none. The broker may lower it in `connection.tune`.
 const FRAME_BYTES_MAX: usize = 128 * 1024;
 
 /// Flag of the property `delivery-mode`.
@@ -102,6 +104,7 @@ impl FrameGuard {
         }
     }
 
+    /// Appends a complete method or header frame to `out`, with another payload if the library could not read it.
     fn frame(&mut self, frame: &[u8], out: &mut Vec<u8>) {
         let channel = u16::from_be_bytes([frame[1], frame[2]]);
         let payload = &frame[FRAME_HEADER..frame.len() - 1];
@@ -125,8 +128,10 @@ impl FrameGuard {
     fn method(&mut self, channel: u16, payload: &[u8]) -> Option<Vec<u8>> {
         let mut rest = Reader(payload);
         let (class, method) = (rest.u16()?, rest.u16()?);
+        // The numbers are the IDs of class and method in the specification. The 9 bytes that some arms skip are a
+        // delivery tag (8) and the flag `redelivered` (1).
         match (class, method) {
-            // connection.tune
+            // connection.tune: the broker's maximum number of channels, and its maximum frame size.
             (10, 30) => {
                 let (_, frame_bytes_max) = (rest.u16()?, rest.u32()?);
                 if frame_bytes_max > 0 {
@@ -155,8 +160,8 @@ impl FrameGuard {
         }
     }
 
-    /// Reads an exchange and a routing key, of which the publisher chooses the key. Returns a payload with an escaped
-    /// key if it is not UTF-8.
+    /// Skips the exchange at the start of `rest`, and reads the routing key, for which a publisher can choose any
+    /// bytes. If the key is not UTF-8, this returns the payload with an escaped key, and remembers the original.
     fn readable_key(&mut self, channel: u16, payload: &[u8], mut rest: Reader<'_>) -> Option<Vec<u8>> {
         rest.short()?;
         let before = payload.len() - rest.0.len();
@@ -175,6 +180,7 @@ impl FrameGuard {
 
     /// Returns a replacement for the payload of a header frame, or `None` if the library can read the properties.
     fn properties(&mut self, channel: u16, payload: &[u8]) -> Option<Vec<u8>> {
+        // The properties follow the class ID (2 bytes), the unused weight (2) and the size of the body (8).
         const CLASS_WEIGHT_SIZE: usize = 12;
         let key = self.unreadable_keys.remove(&channel);
         let (start, properties) = payload.split_at_checked(CLASS_WEIGHT_SIZE)?;
@@ -189,7 +195,8 @@ impl FrameGuard {
         if let Some(key) = key {
             add_bytes(&mut table, UNREADABLE_KEY_HEADER, &key);
         }
-        // The replacement needs some more bytes than the properties, which may have filled their frame.
+        // The original bytes are cut off if necessary, so that the replacement fits into a frame. 128 bytes are
+        // reserved for the frame's own fields and the header's name.
         let room = self.frame_bytes_max.saturating_sub(table.len() + 128);
         add_bytes(&mut table, UNREADABLE_HEADER, &properties[..properties.len().min(room)]);
         let mut replaced = start.to_vec();
@@ -210,7 +217,8 @@ fn is_readable(properties: &[u8]) -> bool {
         let has = |bit: u32| flags & (1 << bit) != 0;
         // Properties have the order of the specification, from the highest bit: content type, content encoding,
         // headers, delivery mode, priority, correlation ID, reply-to, expiration, message ID, timestamp, type, user ID,
-        // app ID, cluster ID.
+        // app ID, cluster ID. Bit 13 is the table of headers, 12 and 11 are single bytes, 6 is the timestamp, and all
+        // others are texts.
         for bit in (2..16).rev().filter(|bit| has(*bit)) {
             match bit {
                 13 => rest.table(DEPTH_MAX)?,

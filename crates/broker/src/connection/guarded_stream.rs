@@ -21,7 +21,8 @@ use super::tls::Tls;
 /// The runtime that the AMQP library needs for a guarded connection.
 pub(crate) type GuardedRuntime = Runtime<RuntimeParts<Tokio, GuardedReactor>>;
 
-/// Tokio's reactor, with [`GuardedStream`] as the type of connections.
+/// Tokio's reactor, with [`GuardedStream`] as the type of connections. It exists because the AMQP library takes the
+/// type of its stream from the reactor. All methods delegate to Tokio.
 #[derive(Debug, Clone)]
 pub(crate) struct GuardedReactor(Tokio);
 
@@ -34,6 +35,7 @@ impl<S: AsyncRead + AsyncWrite + Send + Unpin> Duplex for S {}
 pub(crate) struct GuardedStream {
     inner: Box<dyn Duplex>,
     guard: FrameGuard,
+    /// Buffer for the bytes from the socket, before they pass through the guard.
     read: Vec<u8>,
     /// Output of the guard.
     guarded: Vec<u8>,
@@ -59,6 +61,8 @@ pub(crate) async fn connect(uri: &AMQPUri, tls: &Tls, guard: FrameGuard) -> io::
         AMQPScheme::AMQP => Box::new(plain),
         AMQPScheme::AMQPS => Box::new(tls.secure(&host, plain).await?),
     };
+    // The stream is `Plain` for the library even with TLS, because the guard needs the decrypted bytes, so TLS lies
+    // below it.
     Ok(AsyncTcpStream::Plain(GuardedStream::new(inner, guard)))
 }
 
@@ -71,6 +75,7 @@ impl GuardedStream {
 impl AsyncRead for GuardedStream {
     fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut [u8]) -> Poll<io::Result<usize>> {
         let this = self.get_mut();
+        // The guard outputs nothing while a frame is incomplete, so the socket may have to be read several times.
         while this.consumed == this.guarded.len() {
             this.guarded.clear();
             this.consumed = 0;

@@ -1,5 +1,6 @@
-//! Connections that the consumers of a process share, and those that its publishers share, because plans of hosted
-//! brokers allow few. Each consumer and publisher has a channel of its own, with its own prefetch, confirms and errors.
+//! Connections that the consumers of a process share, and those that its publishers share, because hosted brokers allow
+//! only a few connections. Each consumer and publisher has a channel of its own, with its own prefetch, confirms and
+//! errors.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -11,23 +12,25 @@ use tokio::time::{Instant, timeout};
 
 use super::error::BrokerError;
 
-/// The shared connections of a process, by purpose. Clones are the same connections.
+/// The shared connections of a process, by purpose. Clones refer to the same connections.
 #[derive(Clone, Default)]
 pub(crate) struct SharedConnections(Arc<Mutex<HashMap<&'static str, Slot<SharedConnection>>>>);
 
-/// The connection that new channels for one purpose use. It closes when the last of its users drops it.
+/// The connection that new channels for one purpose use. The slot holds only a weak reference, so that the connection
+/// closes when its last channel is dropped. `C` is `SharedConnection`, except in the test.
 pub(crate) struct Slot<C>(Arc<tokio::sync::Mutex<State<C>>>);
 
 struct State<C> {
     connection: Weak<C>,
-    /// End and error of the last attempt to connect, if it failed.
+    /// Time at which an attempt to connect last failed, and its error.
     failure: Option<(Instant, BrokerError)>,
 }
 
 /// A connection that several channels share.
 pub(crate) struct SharedConnection {
     pub(super) connection: Connection,
-    /// True if the connection may be dead without a sign of it. New channels use another one.
+    /// True if a request has failed or timed out, so that the connection may be dead although the library shows it as
+    /// connected. New channels then use another connection.
     is_suspect: AtomicBool,
 }
 
@@ -71,6 +74,7 @@ impl<C> Slot<C> {
         if let Some(connection) = state.connection.upgrade().filter(|connection| is_usable(connection)) {
             return Ok(connection);
         }
+        // An attempt that failed while this caller waited for the lock also counts as this caller's attempt.
         if let Some((at, error)) = &state.failure
             && *at > called_at
         {
@@ -118,8 +122,8 @@ impl SharedConnection {
 }
 
 impl SharedChannel {
-    /// Closes the channel, and its connection if no other channel uses it. It does not wait for a broker that has not
-    /// replied before.
+    /// Closes the channel, and its connection if no other channel uses it. On a suspect or broken connection, both are
+    /// only dropped, because the broker would probably not reply.
     pub(crate) async fn close(self) {
         let Self { connection, channel } = self;
         if connection.is_usable() && timeout(CLOSE_TIMEOUT, channel.close(200, "OK".into())).await.is_err() {

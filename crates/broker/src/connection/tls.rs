@@ -57,7 +57,7 @@ impl Tls {
 
     fn connector(&self) -> io::Result<RustlsConnector> {
         let named = [certificates(&self.authorities)?, authorities::installed().to_vec()].concat();
-        // A machine may have no certificates if others are named.
+        // A failure to load the system's certificates is ignored, because the authorities from files may suffice.
         let mut config = RustlsConnectorConfig::new_with_native_certs().unwrap_or_default();
         config.add_parsable_certificates(named);
         let Some((certificate, key)) = &self.identity else { return config.connector_with_no_client_auth() };

@@ -1,5 +1,6 @@
-//! Properties and headers as JSON, without loss. Texts, whole numbers, booleans and lists keep their form. Each other
-//! value is written as `{"type": …, "value": …}`, with the letter that AMQP gives to its type.
+//! Conversion of AMQP properties and headers to JSON and back, without loss, so that a parked message can be stored in
+//! PostgreSQL and published again. Texts, whole numbers, booleans and lists keep their form. Each other value is
+//! written as `{"type": …, "value": …}`, with the letter that AMQP gives to its type.
 
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use lapin::BasicProperties;
@@ -91,6 +92,8 @@ fn json_to_value(value: &Value) -> AMQPValue {
     }
 }
 
+/// Converts `{"type": …, "value": …}` back. The letters are `f` for a float, `d` for a double, `D` for a decimal, `S`
+/// for a string, `x` for bytes, `T` for a timestamp and `F` for a table. Strings and bytes are hexadecimal.
 fn json_to_typed_value(typed: &Map<String, Value>) -> AMQPValue {
     let value = typed.get("value").unwrap_or(&Value::Null);
     let text = value.as_str().unwrap_or_default();

@@ -65,7 +65,7 @@ pub enum CommandList {
     Cancel,
 }
 
-/// The version that this program reads.
+/// The version of the body's format (its field `v`) that this program reads and writes.
 const VERSION: u8 = 1;
 
 /// Maximum size of a timer's data.
@@ -73,7 +73,7 @@ const DATA_BYTES_MAX: usize = 8192;
 
 impl CommandMessage {
     pub(crate) fn read(delivery: Delivery) -> Self {
-        // A text is not compressed, whatever compression the properties name.
+        // A body that is valid UTF-8 counts as uncompressed, even if the properties name a compression.
         let compression = compression_of(&delivery.properties).filter(|_| std::str::from_utf8(&delivery.data).is_err());
         let body = decompressed(compression.as_deref(), &delivery.data);
         let (content, bad_entries) = match body.and_then(|body| decode(&body)) {
@@ -123,10 +123,11 @@ impl CommandMessage {
         republished(COMMANDS_EXCHANGE, String::new(), (&self.properties, &self.body), headers, Some(command.body()))
     }
 
-    /// `body` is JSON, or `None` to keep the original body.
+    /// Returns a message to be parked with this reason. `body` is its JSON body, or `None` to keep the original body.
     fn parked_with(&self, body: Option<Vec<u8>>, reason: ParkReason, detail: &str) -> OutgoingMessage {
         let headers = parked_headers(self.properties.headers().as_ref(), reason, detail);
-        // The routing key brings the message back to the commands when it is requeued.
+        // The routing key is the name of the queue of commands. By this key, `OutgoingMessage::requeued` recognises a
+        // command when an operator requeues the parked message.
         republished(PARKED_EXCHANGE, COMMANDS_QUEUE.to_owned(), (&self.properties, &self.body), headers, body)
     }
 }
@@ -141,6 +142,7 @@ impl Command {
     }
 }
 
+/// Returns the body of a message that has only this entry, in this list.
 fn body_of(list: CommandList, entry: &str) -> Vec<u8> {
     let name = match list {
         CommandList::Arm => "arm",
@@ -149,6 +151,7 @@ fn body_of(list: CommandList, entry: &str) -> Vec<u8> {
     format!(r#"{{"v":{VERSION},"{name}":[{entry}]}}"#).into_bytes()
 }
 
+/// The valid commands of a message, and its invalid entries with the list that contained each.
 type Decoded = (Vec<Command>, Vec<(CommandList, BadEntry)>);
 
 /// Reads a body:
@@ -165,6 +168,7 @@ fn decode(body: &[u8]) -> Result<Decoded, DecodeError> {
         return Err(DecodeError::TooLarge(body.len()));
     }
     let text = std::str::from_utf8(body).map_err(|error| DecodeError::NotUtf8(error.valid_up_to()))?;
+    // `OtherForm` means that `v` is missing. It is replaced, because its text gives advice about order IDs.
     let parts: Parts<'_> = envelope(text).map_err(|error| match error {
         DecodeError::OtherForm => DecodeError::UnknownVersion("missing".to_owned()),
         error => error,

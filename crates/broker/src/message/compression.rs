@@ -17,16 +17,19 @@ const UNSUPPORTED: [&str; 12] = [
     "compress", "lz4", "snappy", "xz", "zstd",
 ];
 
-/// Returns the compression that a message's properties name, or a character set, which many clients write in its place.
+/// Returns the name of a message's compression, from Celery's header `compression` or else from the content encoding.
+/// Many clients write a character set as the content encoding, which `decompressed` then ignores.
 pub(crate) fn compression_of(properties: &BasicProperties) -> Option<String> {
     let by_header = properties.headers().as_ref().and_then(|headers| text(headers, COMPRESSION_HEADER));
-    // Other publishers may use a header of this name for something else.
+    // The header counts only if it holds a media type, as Celery's does, because other publishers may use the same name
+    // for something else.
     by_header
         .filter(|name| name.starts_with("application/"))
         .or_else(|| Some(properties.content_encoding().as_ref()?.as_str().to_owned()))
 }
 
-/// Decompresses a body. Unknown names are ignored, because RabbitMQ does not check them. Spring writes `gzip:UTF-8`.
+/// Decompresses a body. With an unknown name of a compression, the body is returned unchanged, because publishers can
+/// write anything into that property. Only the first part of the name counts, because Spring writes `gzip:UTF-8`.
 pub(crate) fn decompressed<'a>(compression: Option<&str>, body: &'a [u8]) -> Result<Cow<'a, [u8]>, DecodeError> {
     let name = compression.unwrap_or_default().split([':', ',', ';']).next().unwrap_or_default();
     let name = name.trim().to_ascii_lowercase();
@@ -34,7 +37,7 @@ pub(crate) fn decompressed<'a>(compression: Option<&str>, body: &'a [u8]) -> Res
     // One byte more than allowed shows that the body is too large.
     let limit = BODY_BYTES_MAX as u64 + 1;
     let read = match name.as_str() {
-        // kombu calls zlib's format `application/x-gzip`, so the first bytes decide.
+        // The body's first bytes decide the format, because Celery's library kombu labels zlib as `application/x-gzip`.
         "gzip" | "x-gzip" | "application/x-gzip" | "application/gzip" | "deflate" | "zlib" => {
             if body.starts_with(&GZIP_MAGIC) {
                 MultiGzDecoder::new(body).take(limit).read_to_end(&mut decompressed)
@@ -45,7 +48,7 @@ pub(crate) fn decompressed<'a>(compression: Option<&str>, body: &'a [u8]) -> Res
                 ZlibDecoder::new(body).take(limit).read_to_end(&mut decompressed)
             }
         }
-        // A text is not compressed, whatever compression the properties name.
+        // A body that is valid UTF-8 counts as uncompressed, even if the properties name an unsupported compression.
         name if UNSUPPORTED.contains(&name) && std::str::from_utf8(body).is_err() => {
             return Err(DecodeError::OtherCompression(name.to_owned()));
         }

@@ -1,3 +1,5 @@
+//! Size limits of received messages, and the reasons why a body cannot be read, each with its reason for parking.
+
 use order::{BadTimeoutId, ParkReason, UnknownKind};
 
 /// Maximum number of orders, or timers, that one message may name.

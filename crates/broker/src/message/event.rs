@@ -1,3 +1,5 @@
+//! Events about orders and timers, and their encoding as CloudEvents for the exchange `overdue.events`.
+
 use lapin::BasicProperties;
 use order::{Deadline, OrderId};
 use serde::Serialize;
@@ -14,8 +16,8 @@ pub struct Event<'a> {
     pub id: &'a str,
     /// The deployment that publishes the event: a URI reference.
     pub source: &'a str,
-    /// The name of an [`order::EventKind`], or `timer.` and the kind of a timer. A text, so that a relay can also
-    /// publish the events of a newer version.
+    /// The name of an [`order::EventKind`], or `timer.` and the kind of a timer. The field is a text and not an enum,
+    /// so that a relay can also publish the events of a newer version.
     pub kind: &'a str,
     /// The order, or the subject of a timer.
     pub subject: &'a OrderId,

@@ -1,5 +1,6 @@
-//! Overdue's own headers. They carry the attempts, because RabbitMQ 4 ignores a client's `x-death`, and a message that
-//! is published again starts without one.
+//! Names of the headers that Overdue uses, and functions that read and write them. Overdue counts attempts in its own
+//! headers. The broker's count in `x-death` cannot serve, because a retry is a newly published message, and RabbitMQ 4
+//! ignores an `x-death` that a client sends.
 
 use lapin::BasicProperties;
 use lapin::types::{AMQPValue, FieldTable};
@@ -32,17 +33,17 @@ pub(crate) const ENDPOINT_HEADER: &str = "x-overdue-endpoint";
 /// Type of an event.
 pub(crate) const EVENT_HEADER: &str = "x-overdue-event";
 
-/// Reason why headers were left out.
+/// Marks a message whose largest headers were removed, so that the rest fits into an AMQP frame.
 pub(crate) const LEFT_OUT_HEADER: &str = "x-overdue-headers-left-out";
 
 /// Message ID with which a message first arrived.
 pub(crate) const ORIGINAL_ID_HEADER: &str = "x-overdue-original-message-id";
 
-/// Header in which Python's kombu, and so Celery, names a message's compression by a media type. The content encoding
-/// is that of the text then.
+/// Header in which Python's kombu, and so Celery, names a message's compression by a media type. In such a message, the
+/// content encoding describes the decompressed body.
 pub(crate) const COMPRESSION_HEADER: &str = "compression";
 
-/// Header by which a publisher has RabbitMQ 4.4 and later keep a message in its queue until a time.
+/// Header with a time before which RabbitMQ 4.4 and later do not deliver the message. Foreign publishers may set it.
 pub(crate) const DELIVERY_TIME_HEADER: &str = "x-opt-delivery-time";
 
 /// Maximum number of characters that are read of one line of a history.
@@ -68,8 +69,8 @@ pub(crate) fn text(headers: &FieldTable, name: &str) -> Option<String> {
     }
 }
 
-/// Returns the broker's record of the last time that it dead-lettered the message. The broker writes it before the
-/// earlier ones, so no publisher can forge it (<https://www.rabbitmq.com/docs/dlx#effects>).
+/// Returns the broker's record of the last time that it dead-lettered the message. The broker puts this record first in
+/// `x-death`, ahead of any that a publisher has forged (<https://www.rabbitmq.com/docs/dlx#effects>).
 pub(crate) fn last_dead_lettering(headers: &FieldTable) -> Option<&FieldTable> {
     let AMQPValue::FieldArray(deaths) = headers.inner().get("x-death")? else { return None };
     let AMQPValue::FieldTable(last) = deaths.as_slice().first()? else { return None };

@@ -1,3 +1,5 @@
+//! Extraction of the order ID from JSON in a shop's own format, by the fields that `OVERDUE_ORDER_ID_FIELD` names.
+
 use std::borrow::Cow;
 use std::collections::HashMap;
 use std::str::FromStr;
@@ -31,6 +33,7 @@ impl IdFields {
     pub(crate) fn id_in(&self, json: &str) -> Option<String> {
         self.0.iter().find_map(|name| {
             let Some(pointer) = name.strip_prefix('/') else { return Some(id_of(field(json, name)?)?.into_owned()) };
+            // A JSON pointer writes `/` in a name as `~1`, and `~` as `~0`.
             let names = pointer.split('/').map(|name| name.replace("~1", "/").replace("~0", "~"));
             let mut value = json;
             for name in names {

@@ -6,7 +6,8 @@ use super::decode_error::DecodeError;
 /// (<https://docs.oracle.com/en/java/javase/17/docs/specs/serialization/protocol.html>).
 const JAVA_STREAM: &[u8] = b"\xac\xed\x00\x05";
 
-/// Supported classes: the bytes before the value, and the size of the value.
+/// The classes `Long`, `Integer` and `UUID`, each as a pair: the fixed description of the class that Java writes before
+/// the value, and the size of the value in bytes.
 const JAVA_NUMBERS: [(&[u8], usize); 3] = [
     (b"sr\x00\x0ejava.lang.Long;\x8b\xe4\x90\xcc\x8f#\xdf\x02\x00\x01J\x00\x05valuexr\x00\x10java.lang.Number\x86\xac\x95\x1d\x0b\x94\xe0\x8b\x02\x00\x00xp", 8),
     (b"sr\x00\x11java.lang.Integer\x12\xe2\xa0\xa4\xf7\x81\x878\x02\x00\x01I\x00\x05valuexr\x00\x10java.lang.Number\x86\xac\x95\x1d\x0b\x94\xe0\x8b\x02\x00\x00xp", 4),
@@ -20,6 +21,7 @@ pub(crate) fn java_id(body: &[u8]) -> Option<Result<String, DecodeError>> {
     Some(java_value(object).ok_or_else(|| DecodeError::JavaSerialized(java_class(object))))
 }
 
+/// Returns a serialised `Long`, `Integer`, `UUID` or `String` as a text, or `None` for any other object.
 fn java_value(object: &[u8]) -> Option<String> {
     for (before, length) in JAVA_NUMBERS {
         let Some(value) = object.strip_prefix(before).filter(|value| value.len() == length) else { continue };
@@ -27,11 +29,13 @@ fn java_value(object: &[u8]) -> Option<String> {
             [a, b, c, d] => i32::from_be_bytes([a, b, c, d]).to_string(),
             [a, b, c, d, e, f, g, h] => i64::from_be_bytes([a, b, c, d, e, f, g, h]).to_string(),
             _ => {
+                // Java writes the less significant half of a UUID first.
                 let (least, most) = value.split_at(8);
                 uuid::Uuid::from_slice(&[most, least].concat()).ok()?.to_string()
             }
         });
     }
+    // A string is the tag `t`, a length of two bytes, and the text.
     let (&[tag, high, low], text) = object.split_first_chunk::<3>()?;
     let length = usize::from(u16::from_be_bytes([high, low]));
     if tag == b't' && text.len() == length { modified_utf8(text) } else { None }
@@ -55,6 +59,7 @@ fn modified_utf8(bytes: &[u8]) -> Option<String> {
 
 /// Returns the class of a serialised object, for the error message.
 fn java_class(object: &[u8]) -> String {
+    // An object begins with the tags `s` and `r`, a length of two bytes, and the name of its class.
     let name = object.strip_prefix(b"sr").and_then(|rest| {
         let (length, rest) = rest.split_first_chunk::<2>()?;
         rest.get(..usize::from(u16::from_be_bytes(*length)))

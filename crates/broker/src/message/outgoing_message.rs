@@ -1,3 +1,6 @@
+//! The message that publishers send, and the constructors of timeout messages. Events and messages that replace a
+//! received one are created in the other files of this folder.
+
 use lapin::BasicProperties;
 use lapin::types::AMQPValue;
 use order::{Attempts, Deadline, Hop, OrderId, Shard, TimeoutId, TimeoutKind};
@@ -17,7 +20,8 @@ pub struct OutgoingMessage {
     pub(crate) routing_key: String,
     pub(crate) body: Vec<u8>,
     pub(crate) properties: BasicProperties,
-    /// True if the message counts as published only after a queue has accepted it. Only events are published otherwise.
+    /// True if the message counts as published only after a queue has accepted it. It is false only for events, which
+    /// may have no subscriber.
     pub(crate) mandatory: bool,
 }
 
@@ -33,7 +37,8 @@ impl OutgoingMessage {
     #[must_use]
     pub fn bare_timeout(kind: TimeoutKind, order: &OrderId, hop: Hop, shard: Shard) -> Self {
         let key = routing_key(hop, kind, shard);
-        // An ID that looks like JSON is written as a JSON list. As a JSON text it would be decoded twice.
+        // An ID that begins like JSON is wrapped in a JSON list, so that it is read back unchanged. A JSON string would
+        // not protect it, because `wire::decode` parses a string that contains JSON again.
         let (body, content_type) = match order.as_str() {
             id if id.starts_with(['{', '[', '"']) => (json!([id]).to_string(), "application/json"),
             id => (id.to_owned(), "text/plain"),
@@ -65,9 +70,10 @@ impl OutgoingMessage {
         self
     }
 
-    /// Sends the message to this queue alone. It keeps its routing key, because the default exchange also routes by the
-    /// header `BCC` (<https://www.rabbitmq.com/docs/sender-selected>). A queue that has the name of the routing key would
-    /// receive the message as well.
+    /// Sends the message to this queue alone. The message goes to the default exchange, and the queue is named in the
+    /// header `BCC`, so that the subscriber still sees the original routing key
+    /// (<https://www.rabbitmq.com/docs/sender-selected>). A queue that has the name of the routing key would receive
+    /// the message as well.
     #[must_use]
     pub fn directly_to(mut self, queue: &str) -> Self {
         self.exchange = "";

@@ -52,15 +52,17 @@ impl ParkedMessage {
         let death = last_dead_lettering(&headers);
         let death_queue = death.as_ref().and_then(|death| text(death, "queue")).unwrap_or_default();
         let endpoint = endpoint_of_queue(&death_queue);
-        let was_due = is_due_queue(&death_queue) || death_queue == COMMANDS_QUEUE || endpoint.is_some();
-        // A message that Overdue has parked arrives through the exchange of parked messages, and not from a due queue.
-        // In all others the publisher may have set Overdue's headers, so they are ignored.
-        let is_from_overdue = delivery.exchange.as_str() == PARKED_EXCHANGE && !was_due;
+        let left_consumed_queue = is_due_queue(&death_queue) || death_queue == COMMANDS_QUEUE || endpoint.is_some();
+        // Two kinds of messages arrive through the exchange of parked messages: those that Overdue has parked, and
+        // those that the broker has dead-lettered from a consumed queue, as at the delivery limit. Overdue's headers
+        // (reason, detail, attempts) are trusted only in the first kind, because a foreign publisher may have set them
+        // in any other message.
+        let is_from_overdue = delivery.exchange.as_str() == PARKED_EXCHANGE && !left_consumed_queue;
         let is_command = death_queue == COMMANDS_QUEUE
-            // The exchange of commands passes a message on if no queue is bound to it.
+            // A command also arrives here, through the alternate exchange, if the queue of commands is not bound.
             || delivery.exchange.as_str() == COMMANDS_EXCHANGE;
-        // The key of a command is chosen by its sender, and that of an event is its type, so neither leads back to the
-        // queue.
+        // The stored key must lead back to the message's queue when an operator requeues it. Commands and events get a
+        // new key, because a command's own key is chosen by its sender, and an event's key is its type.
         let routing_key = match endpoint {
             Some(endpoint) => webhook_key(REQUEUE_LANE, endpoint),
             None if is_command => COMMANDS_QUEUE.to_owned(),
@@ -94,7 +96,8 @@ impl ParkedMessage {
         }
     }
 
-    /// Returns the message for the queue of messages that the database refuses to store.
+    /// Returns a copy of this message for the queue `overdue.v1.unreadable`, where it goes if the database refuses to
+    /// store it.
     #[must_use]
     pub fn unreadable(&self) -> OutgoingMessage {
         let headers = republished_headers(Some(&json_to_headers(&self.headers)));
@@ -109,8 +112,9 @@ impl ParkedMessage {
 }
 
 impl OutgoingMessage {
-    /// Creates a message that requeues a parked one: with the same bytes and kind, and without its attempts. An unknown
-    /// kind is an error, because any other kind would be wrong.
+    /// Creates a message that requeues a parked one: with the same bytes and kind, and without its attempts. `key` is
+    /// the parked message's routing key. A key with an unknown kind of timeout is an error, because the right due queue
+    /// cannot be guessed.
     pub fn requeued(
         key: &str,
         body: Vec<u8>,
@@ -122,7 +126,7 @@ impl OutgoingMessage {
         } else if let Some(endpoint) = endpoint_of_key(key) {
             (LANES_EXCHANGE, webhook_key(REQUEUE_LANE, endpoint))
         } else {
-            // The first shard always exists.
+            // The message goes to the first shard, which always exists, whereas its own shard may have been removed.
             (LANES_EXCHANGE, routing_key(REQUEUE_LANE, kind_and_shard(key)?.0, Shard::FIRST))
         };
         let of_parking = [REASON_HEADER, DETAIL_HEADER, ATTEMPTS_MADE_HEADER];
@@ -147,8 +151,9 @@ impl OutgoingMessage {
     }
 }
 
-/// Returns the reason of a message that the broker itself has parked. One that left its lane (`expired`) found no due
-/// queue.
+/// Returns the reason of a message that the broker itself has parked. Without a death, the message fitted no lane. With
+/// the death `expired`, it left its lane and found no due queue. Any other reason of the broker, such as
+/// `delivery_limit`, is kept.
 fn reason_of_broker(death_reason: Option<String>, routing_key: &str) -> String {
     match death_reason.as_deref() {
         None | Some("expired") if endpoint_of_key(routing_key).is_some() || routing_key == COMMANDS_QUEUE => {

@@ -20,8 +20,8 @@ const DETAIL_CHARACTERS_MAX: usize = 2_000;
 
 /// Returns the properties of the new message. The original headers are replaced by `headers`.
 ///
-/// Properties that the new message must not have go on as headers: an expiration would remove it from its queue, a user
-/// ID must be that of the publisher, and a priority would let it overtake others.
+/// Properties that the new message must not have are preserved as headers `x-overdue-original-…`: an expiration would
+/// remove it from its queue, a user ID must be that of the publisher, and a priority would let it overtake others.
 fn republished_properties(original: &BasicProperties, mut headers: FieldTable) -> BasicProperties {
     let number = |number: Option<u64>| number.map(|number| number.to_string());
     let text = |text: &Option<ShortString>| text.as_ref().map(|text| text.as_str().to_owned());
@@ -58,7 +58,8 @@ fn republished_properties(original: &BasicProperties, mut headers: FieldTable) -
     properties
 }
 
-/// Returns the new message. `json` is its body, or `None` to keep the original one.
+/// Returns the message that replaces a received one, whose properties and body are `original` and `body`. `json` is a
+/// new, uncompressed body, or `None` to keep the original one.
 pub(crate) fn republished(
     exchange: &'static str,
     routing_key: String,

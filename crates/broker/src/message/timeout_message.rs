@@ -52,6 +52,8 @@ impl TimeoutMessage {
     pub(crate) fn read(delivery: Delivery, queue: &str, route: (TimeoutKind, Shard), id_fields: &IdFields) -> Self {
         let key = delivery.routing_key.as_str().to_owned();
         let mut message = Self::with_body(key, delivery.data, delivery.properties, queue, route, id_fields);
+        // Foreign publishers have no right to publish to `overdue.lanes` (`check/users.rs`). A message is therefore
+        // Overdue's if it came directly from that exchange, or from one of the lanes behind it.
         message.is_from_overdue = delivery.exchange.as_str() == LANES_EXCHANGE
             || last_delay_queue(&message.properties).is_some_and(|queue| is_lane_queue(&queue));
         message.earlier_deliveries = if delivery.redelivered { delivery_count(&message.properties) } else { 0 };
@@ -90,6 +92,8 @@ impl TimeoutMessage {
         self
     }
 
+    /// Decodes the body, and takes kind and shard from the routing key. The message counts as a foreign publisher's and
+    /// has no delivery tag until the caller sets these fields.
     fn with_body(
         routing_key: String,
         body: Vec<u8>,
@@ -135,8 +139,8 @@ impl TimeoutMessage {
         self.earlier_deliveries
     }
 
-    /// Returns the orders with their deadlines, if a relay or a worker has written them. Their messages also state when
-    /// they leave their lane. Deadlines of foreign publishers are ignored, whatever way their messages take.
+    /// Returns the orders with their deadlines, if a relay or a worker has written them. Such a message is recognised
+    /// by its trusted header `x-overdue-until` (see `leaves_lane_at`). The deadlines of foreign publishers are ignored.
     #[must_use]
     pub fn deadlines(&self) -> Option<impl Iterator<Item = (&TimeoutId, Deadline)>> {
         let content = self.content.as_ref().ok().filter(|_| self.leaves_lane_at().is_some())?;
@@ -149,7 +153,8 @@ impl TimeoutMessage {
         self.content.as_ref().map_or(1, |decoded| decoded.ids.len().max(1))
     }
 
-    /// Returns the attempts that did not settle the orders. None for a message of a foreign publisher.
+    /// Returns the attempts that did not settle the orders. A message of a foreign publisher counts as having had no
+    /// attempts.
     #[must_use]
     pub fn attempts(&self) -> Attempts {
         self.trusted_headers().map_or_else(Attempts::default, |headers| attempts(headers, ATTEMPT_HEADER))
@@ -173,8 +178,8 @@ impl TimeoutMessage {
         has_overtaken.then(|| self.properties.app_id().as_ref().map_or("", |app| app.as_str()))
     }
 
-    /// Returns the `app_id` of the publisher if it has sent the message through a lane and also set a time, for which
-    /// RabbitMQ 4.4 and later wait as well (<https://www.rabbitmq.com/docs/delayed-messages>).
+    /// Returns the `app_id` of the publisher if the message was delayed twice: by a lane, and by the header
+    /// `x-opt-delivery-time`, which RabbitMQ 4.4 and later obey (<https://www.rabbitmq.com/docs/delayed-messages>).
     #[must_use]
     pub fn delaying_app_id(&self) -> Option<&str> {
         let headers = self.properties.headers().as_ref()?;
@@ -194,9 +199,9 @@ impl TimeoutMessage {
         traceparent(&self.properties)
     }
 
-    /// Returns a message that brings these orders back after `hop`. If the message names no others, its body stays as
-    /// it is. A foreign publisher's deadlines are removed, because the new message is one of Overdue's, whose deadlines
-    /// count.
+    /// Returns a message that waits in the lane that `hop` names, and then delivers these orders again. If the received
+    /// message has only one entry, its body is kept, unless it contains a foreign publisher's deadline. That deadline
+    /// must be removed, because the new message is Overdue's own, and workers would trust it.
     #[must_use]
     pub fn delayed(&self, ids: &[TimeoutId], hop: Hop, attempts: &Attempts) -> OutgoingMessage {
         let has_deadlines = self.content.as_ref().is_ok_and(|content| content.deadlines.is_some());
@@ -222,8 +227,8 @@ impl TimeoutMessage {
         self.parked_with(body, reason, detail)
     }
 
-    /// Returns a message to be parked that has only these orders, so that to requeue it affects no others. A message
-    /// with one order is parked as it is.
+    /// Returns a message to be parked that has only these orders, so that an operator who requeues it affects no other
+    /// orders. A message with one order is parked as it is.
     #[must_use]
     pub fn parked_ids(&self, ids: &[&TimeoutId], reason: ParkReason, detail: &str) -> OutgoingMessage {
         let ids: Vec<TimeoutId> = ids.iter().map(|id| (*id).clone()).collect();

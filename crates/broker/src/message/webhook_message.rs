@@ -1,3 +1,5 @@
+//! Events as the role `webhooks` receives them from an endpoint's queue, and the messages that retry or park them.
+
 use std::fmt::Display;
 
 use data_encoding::HEXLOWER;
@@ -30,7 +32,8 @@ pub struct WebhookMessage {
     pub(crate) tag: u64,
 }
 
-/// The attributes of a CloudEvent that are needed here. Anybody may publish events, so each may be missing.
+/// The attributes of a CloudEvent that are needed here. Each may be missing, because programs other than Overdue can
+/// also publish to the exchange of events.
 #[derive(Debug, Default, Deserialize)]
 struct EventHead {
     id: Option<String>,
@@ -127,7 +130,8 @@ impl WebhookMessage {
     pub fn parked(&self, reason: ParkReason, detail: &str, attempts: &Attempts) -> OutgoingMessage {
         let mut headers = self.with_event(parked_headers(self.properties.headers().as_ref(), reason, detail));
         insert_attempts(&mut headers, ATTEMPTS_MADE_HEADER, attempts);
-        // The key of this lane brings the event back to its endpoint when it is requeued.
+        // The parked message gets a routing key with the endpoint's name, so that the event returns to that endpoint
+        // when an operator requeues it.
         self.republished(PARKED_EXCHANGE, REQUEUE_LANE, headers)
     }
 
@@ -135,7 +139,9 @@ impl WebhookMessage {
         self.with_event(retry_headers(self.properties.headers().as_ref()))
     }
 
-    /// Adds the endpoint, type and ID of the event, by which a parked event can be found, also if the broker parks it.
+    /// Adds headers with the endpoint and the event's type, by which operators find a parked event. Retries carry them
+    /// too, because the broker may park a retry. An event without an ID also gets its substitute ID as a header, so
+    /// that `event_id` stays the same.
     fn with_event(&self, mut headers: FieldTable) -> FieldTable {
         insert_text(&mut headers, ENDPOINT_HEADER, &self.endpoint);
         insert_text(&mut headers, EVENT_HEADER, self.event.kind.as_deref().unwrap_or_default());

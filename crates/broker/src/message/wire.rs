@@ -28,7 +28,7 @@ const VERSION: u8 = 1;
 pub struct Decoded {
     /// The orders, or timers, in the order of the message.
     pub ids: Vec<TimeoutId>,
-    /// The deadline of each order, or `None` if an entry has no valid deadline or is bad.
+    /// The deadline of each order in `ids`. The whole list is `None` if any entry is bad or lacks a valid deadline.
     pub deadlines: Option<Vec<Deadline>>,
     /// Entries without a valid ID.
     pub bad_entries: Vec<BadEntry>,
@@ -85,8 +85,8 @@ fn json<E: Serialize>(orders: Vec<E>) -> Vec<u8> {
     serde_json::to_vec(&Envelope { v: VERSION, orders }).unwrap_or_default()
 }
 
-/// Reads the body of a message of this kind, which may be compressed, as its content encoding or Celery's header
-/// `compression` names.
+/// Reads the body of a message of this kind, and decompresses it first if necessary. `compression` is the message's
+/// content encoding, or the value of Celery's header `compression`.
 pub fn read_body(
     kind: TimeoutKind,
     body: &[u8],
@@ -144,7 +144,8 @@ fn decode_object(kind: TimeoutKind, text: &str, fields: &IdFields) -> Result<Dec
         Err(error @ (DecodeError::OtherForm | DecodeError::UnknownVersion(_))) => error,
         Err(error) => return Err(error),
     };
-    // A shop's own object may also have a field `v`.
+    // The object is not a valid message of version 1, but it may be in the shop's own format, even if it has a field
+    // `v`. `error` is returned only if none of the configured fields holds an ID.
     decode_id(kind, &fields.id_in(text).ok_or(error)?)
 }
 
@@ -179,8 +180,8 @@ fn not_json(error: &serde_json::Error) -> DecodeError {
     DecodeError::NotJson { line: error.line(), column: error.column() }
 }
 
-/// Reads some fields of an object of version 1. The version is read first, so that an object of a later version is
-/// reported as an unknown version and not as invalid JSON.
+/// Checks that a JSON object has `"v":1`, and reads the fields that `P` declares. The version is read first, so that an
+/// object of a later version is reported as an unknown version and not as invalid JSON.
 pub(crate) fn envelope<'a, P: Deserialize<'a>>(text: &'a str) -> Result<P, DecodeError> {
     #[derive(Deserialize)]
     struct Version<'a> {

@@ -1,3 +1,5 @@
+//! Consumers of the queue of timer commands and of the parked queue, which both work in batches.
+
 use std::time::Duration;
 
 use futures_util::FutureExt;
@@ -13,7 +15,9 @@ pub struct BatchQueue<M> {
     subscription: Subscription,
     /// Size at which a batch of messages is complete.
     batch_bytes: usize,
+    /// Function that decodes a delivery.
     read: fn(Delivery, &IdFields) -> M,
+    /// Function that returns a message's delivery tag, by which it is acknowledged.
     tag: fn(&M) -> u64,
 }
 
@@ -23,7 +27,8 @@ pub type CommandQueue = BatchQueue<CommandMessage>;
 /// A consumer of the parked queue.
 pub type ParkedQueue = BatchQueue<ParkedMessage>;
 
-/// Maximum numbers of unacknowledged messages that the broker sends. Parked messages may be large.
+/// Maximum numbers of unacknowledged messages that the broker sends. The number for parked messages is lower, because
+/// they may be large.
 const COMMANDS_PREFETCH: u16 = 256;
 const PARKED_PREFETCH: u16 = 64;
 
@@ -50,7 +55,7 @@ impl<M> BatchQueue<M> {
     /// Waits for a message and receives with it the others that have arrived. Returns `None` if the subscription has
     /// ended.
     ///
-    /// May be dropped while it waits.
+    /// The future is cancel-safe: dropping it loses no message.
     pub async fn receive(&mut self) -> Option<Vec<M>> {
         let (mut next, mut bytes, mut messages) = (Some(self.subscription.next().await?), 0, Vec::new());
         while let Some(delivery) = next {

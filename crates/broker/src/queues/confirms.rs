@@ -43,8 +43,8 @@ const PERSISTENT: u8 = 2;
 /// Maximum number of messages that are sent and not yet confirmed.
 const UNCONFIRMED_MAX: usize = 1024;
 
-/// Number of messages that share a write to the socket. One by one, each would wake the library's thread, and this one
-/// when it is written.
+/// Number of messages that share a write to the socket. If they were sent one by one, each message would wake the AMQP
+/// library's thread, and then the publishing task again.
 const WRITTEN_TOGETHER: usize = 30;
 
 /// Makes the broker confirm the messages of a new channel.
@@ -64,8 +64,9 @@ pub(super) async fn publish_on(
         while batch.confirms.len() + group.len() > UNCONFIRMED_MAX {
             batch.confirm_next(broker).await?;
         }
-        // The library completes a publish when its frames are written. Its first poll queues them, so they are written
-        // in the order of the messages.
+        // The group is published concurrently, because each publish completes only when its frames are written. The
+        // order of the messages is kept, because `join_all` polls the futures in order, and the first poll queues the
+        // frames.
         let sent = join_all(group.iter().map(|message| publish_one(channel, message, frame_bytes_max)));
         for (message_id, confirm) in sent.await {
             batch.add_sent(message_id, confirm.map_err(|error| broker.error(&error))?);
@@ -95,7 +96,8 @@ async fn publish_one(
     (message_id, confirm)
 }
 
-/// The messages of one call, and their results so far.
+/// The messages of one call, and their results so far. `publish_on` fills the batch. After an error or a timeout, the
+/// caller calls `fail_rest`. In every case, it ends with `into_results`.
 #[derive(Default)]
 pub(super) struct Batch {
     /// The result of each message, or `None` until it is confirmed.
@@ -106,6 +108,8 @@ pub(super) struct Batch {
     /// Positions by message ID. A returned message arrives with whichever confirm comes next, so only its ID identifies
     /// it.
     positions: HashMap<String, usize>,
+    /// Positions of the messages that the broker has returned as unroutable. The broker confirms these too, so
+    /// `into_results` overwrites their results.
     returned: Vec<usize>,
 }
 
@@ -124,13 +128,13 @@ impl Batch {
         let Some(confirm) = self.confirms.front_mut() else { return Ok(()) };
         let confirmation = confirm.await.map_err(|error| broker.error(&error))?;
         self.confirms.pop_front();
-        self.take(self.confirmed, confirmation);
+        self.record_confirm(self.confirmed, confirmation);
         self.confirmed += 1;
         Ok(())
     }
 
     /// Records the confirm of the message at this position.
-    fn take(&mut self, position: usize, confirmation: Confirmation) {
+    fn record_confirm(&mut self, position: usize, confirmation: Confirmation) {
         self.results[position] = Some(match &confirmation {
             Confirmation::Ack(_) => Ok(()),
             // `NotRequested` means that the channel is not in confirm mode, which would be a bug here.
@@ -143,11 +147,12 @@ impl Batch {
     }
 
     /// Ends the batch early. Messages that the broker has confirmed although an earlier one is outstanding count as
-    /// confirmed. The others get this error, except that a message that was not sent cannot be unconfirmed.
+    /// confirmed. The others get this error. If it is `Unconfirmed`, messages that were never sent get `Unsent`
+    /// instead.
     pub(super) fn fail_rest(&mut self, error: &PublishError) {
         for (position, confirm) in (self.confirmed..).zip(std::mem::take(&mut self.confirms)) {
             match confirm.now_or_never() {
-                Some(Ok(confirmation)) => self.take(position, confirmation),
+                Some(Ok(confirmation)) => self.record_confirm(position, confirmation),
                 _ => self.results[position] = Some(Err(error.clone())),
             }
         }

@@ -1,3 +1,5 @@
+//! The usual publisher: it sends batches of messages on one channel of a shared connection, within a time limit.
+
 use std::time::Duration;
 
 use tokio::time::timeout;
@@ -25,7 +27,8 @@ impl Publisher {
     /// The usual maximum time until the broker has confirmed a call's messages.
     pub const CONFIRM_TIMEOUT: Duration = Duration::from_secs(10);
 
-    /// Purpose of all publishers but those that could delay the others. They share a connection.
+    /// The usual `purpose`. Publishers that pass it share one connection. A publisher that could delay the others, such
+    /// as that of events, passes another purpose and so gets another connection.
     pub const SHARED: &'static str = "publishers";
 
     /// Creates a publisher that connects at its first call. `purpose` is shown in RabbitMQ's list of connections.
@@ -40,7 +43,8 @@ impl Publisher {
         self.publish_within(self.confirm_timeout, messages).await
     }
 
-    /// Does the same as [`Publisher::publish`], but waits only for this time once the connection is open.
+    /// Does the same as [`Publisher::publish`], but waits at most `limit` for the confirms. Opening the channel has the
+    /// usual time limit.
     pub async fn publish_within(
         &mut self,
         limit: Duration,
@@ -50,8 +54,8 @@ impl Publisher {
             return Vec::new();
         }
         if self.is_blocked() {
-            // The broker would receive messages that are sent now once it reads again, and then those of the retry as
-            // well.
+            // Nothing is sent on a blocked connection. The messages would wait in its buffers and arrive when the block
+            // ends, as duplicates of those that the caller has retried meanwhile.
             tokio::time::sleep(BLOCKED_WAIT.min(self.confirm_timeout)).await;
             if self.is_blocked() {
                 return vec![Err(PublishError::Blocked); messages.len()];
@@ -73,8 +77,9 @@ impl Publisher {
             // be blocked as well.
             Err(_) if self.is_blocked() => batch.fail_rest(&PublishError::Blocked),
             Err(_) => {
-                // The channel is abandoned, because its late confirms would be taken for those of the next call, and so
-                // is its connection, because the broker stops reading from it while a queue does not respond.
+                // The confirms did not arrive in time. The channel is abandoned, because its late confirms would be
+                // mistaken for those of the next call. The connection is marked as suspect, so that the next call opens
+                // another, because the broker stops reading from it while a queue does not respond.
                 self.open.iter().for_each(|open| open.connection.suspect());
                 self.abandon_channel();
                 batch.fail_rest(&PublishError::Unconfirmed(limit.as_millis()));

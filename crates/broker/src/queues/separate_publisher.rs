@@ -1,3 +1,6 @@
+//! A publisher with one channel per group of messages. The relay uses it for lanes and for events, so that a queue that
+//! does not respond cannot hold up the messages for other queues.
+
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -16,8 +19,8 @@ pub struct SeparatePublisher {
     connection: Option<Connection>,
 }
 
-/// Time that a connection stays open after a queue did not respond. RabbitMQ then gives up on the queue, and passes the
-/// message on to the others (`net_ticktime` and five seconds).
+/// Time that a connection stays open after a queue did not respond. Within this time (`net_ticktime` plus five seconds,
+/// and a reserve), RabbitMQ gives up on that queue and passes the message on to the other bound queues.
 const OPEN_AFTER_SILENCE: Duration = Duration::from_secs(75);
 
 impl SeparatePublisher {
@@ -28,7 +31,7 @@ impl SeparatePublisher {
     }
 
     /// Publishes the messages of each group in their order, all groups at the same time. Returns the results in the
-    /// same order after at most this time.
+    /// same order, at most `limit` after the connection is open.
     pub async fn publish(
         &mut self,
         limit: Duration,
@@ -49,6 +52,7 @@ impl SeparatePublisher {
             true => all(&PublishError::Blocked),
             false => join_all(groups.iter().map(|group| publish_group(&self.broker, &connection, limit, group))).await,
         };
+        // A connection with an unconfirmed message is closed later, in the background. The next call opens a new one.
         if results.iter().flatten().any(|result| matches!(result, Err(PublishError::Unconfirmed(_)))) {
             tokio::spawn(async move {
                 tokio::time::sleep(OPEN_AFTER_SILENCE).await;

@@ -1,3 +1,5 @@
+//! The consumer through which a worker receives timeout messages from a due queue, in batches, and acknowledges them.
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -17,11 +19,13 @@ pub struct Session {
     subscription: Subscription,
     queue: String,
     route: (TimeoutKind, Shard),
-    /// Messages that have arrived and were not returned by [`Session::receive`].
+    /// Messages that [`Session::receive`] has collected and not yet returned. They are kept here, so that none is lost
+    /// if that call is cancelled.
     arrived: Vec<TimeoutMessage>,
     /// Messages that were received and not acknowledged, with the time of receipt.
     unacked: BTreeMap<DeliveryTag, Instant>,
-    /// The longest time between receipt and acknowledgement among the messages that were acknowledged last.
+    /// The longest time between receipt and acknowledgement among the messages of the last call to `ack`. `end_of` uses
+    /// it to recognise that the broker's consumer timeout has ended the session.
     held: Duration,
     /// `None` while the session lasts.
     end: Option<SessionEnd>,
@@ -40,11 +44,11 @@ pub struct SessionEnd {
 /// Time allowed for the broker's reason to arrive after it has closed a channel.
 const REASON_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Time for which messages gather before they are received together.
+/// Time for which `receive` sleeps before it checks for further messages.
 const GATHER: Duration = Duration::from_millis(1);
 
-/// Minimum age of an unacknowledged message that may be the cause if the broker ends a subscription without a reason.
-/// RabbitMQ checks such messages every minute.
+/// If the broker ends a subscription without a reason, and a message was unacknowledged for longer than this, the
+/// consumer timeout is the presumed cause. RabbitMQ checks that timeout once per minute.
 const HELD_FOR_LONG: Duration = Duration::from_mins(1);
 
 impl Session {
@@ -76,11 +80,12 @@ impl Session {
     }
 
     /// Waits for a message and receives with it the others that have arrived, or arrive within `linger`, until the
-    /// messages name `orders_max` orders or more. If all messages name the deadlines of their orders, it also receives
-    /// more that have arrived, up to `ahead_max` orders. Returns `None` if the session has ended, because the queue was
-    /// deleted or the connection was lost.
+    /// messages name `orders_max` orders or more. If all messages name the deadlines of their orders, which the worker
+    /// can then hold until they are due, the call continues beyond `orders_max` up to `ahead_max` orders, but does not
+    /// wait for these additional messages. Returns `None` if the session has ended, because the queue was deleted or
+    /// the connection was lost.
     ///
-    /// May be dropped while it waits: the next call returns the messages that had arrived.
+    /// The future is cancel-safe: if it is dropped, the next call returns the messages that had arrived.
     pub async fn receive(
         &mut self,
         orders_max: usize,
@@ -99,7 +104,7 @@ impl Session {
                 Some(delivery) => delivery,
                 None if orders >= orders_max || Instant::now() >= linger_end => break,
                 None => {
-                    // Waiting for the next message would wake this task for each.
+                    // The task sleeps instead of awaiting the next message, so that it is not woken once per message.
                     sleep_until(linger_end.min(Instant::now() + GATHER)).await;
                     continue;
                 }
@@ -166,7 +171,8 @@ impl Session {
         }
     }
 
-    /// Returns the reason for the end after [`Session::ack`] has failed. The library reports it to the consumer only.
+    /// Returns the reason for the end after [`Session::ack`] has failed. The AMQP library reports the broker's reason
+    /// only in the stream of deliveries, so this reads the stream to its end.
     pub async fn end_after(&mut self, error: &BrokerError) -> SessionEnd {
         // Messages that arrive meanwhile are dropped here, and delivered again to the next session.
         let ended = timeout(REASON_TIMEOUT, async { while self.next().await.is_some() {} }).await;

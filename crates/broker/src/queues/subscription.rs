@@ -1,3 +1,5 @@
+//! The AMQP consumer on which `Session`, `BatchQueue` and `WebhookQueue` are built.
+
 use std::time::Duration;
 
 use futures_util::StreamExt;
@@ -17,15 +19,15 @@ pub(crate) struct Subscription {
     pub(super) broker: Broker,
     shared: SharedChannel,
     consumer: Consumer,
-    /// `None` while the subscription lasts. The library reports the end only once, perhaps while messages are received
-    /// with others.
+    /// The reason for the end, or `None` while the subscription lasts. It is stored because the library reports the end
+    /// only once, possibly in the middle of a batch, whose messages the caller returns first.
     pub(super) end: Option<SubscriptionEnd>,
 }
 
 /// The reason for the end of a subscription.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum SubscriptionEnd {
-    /// The broker has ended the subscription alone, without a reason. The channel is still open.
+    /// The broker has cancelled only the consumer, without a reason. The channel is still open.
     Cancelled,
     /// The channel or the connection was closed, for this reason.
     Closed(String),
@@ -69,7 +71,7 @@ impl Subscription {
 
     /// Waits for one message. Returns `None` if the subscription has ended.
     ///
-    /// May be dropped while it waits.
+    /// The future is cancel-safe: dropping it loses no message.
     pub(crate) async fn next(&mut self) -> Option<Delivery> {
         if self.end.is_some() {
             return None;

@@ -1,3 +1,5 @@
+//! The consumer through which the role `webhooks` receives the events of one endpoint.
+
 use super::subscription::Subscription;
 use crate::topology::routing::webhook_queue;
 use crate::{Broker, BrokerError, WebhookMessage};
@@ -18,7 +20,7 @@ impl WebhookQueue {
 
     /// Waits for an event. Returns `None` if the subscription has ended.
     ///
-    /// May be dropped while it waits.
+    /// The future is cancel-safe: dropping it loses no event.
     pub async fn receive(&mut self) -> Option<WebhookMessage> {
         Some(WebhookMessage::read(self.subscription.next().await?, &self.endpoint))
     }

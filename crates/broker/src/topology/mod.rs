@@ -24,11 +24,13 @@ use self::routing::{
 /// Routes the messages of foreign publishers into their lanes, by keys of the form `<lane>.<kind>`. A message that fits
 /// no lane is parked, because few publishers set `mandatory` and would notice its loss. Foreign messages have their own
 /// lanes and due queues, because on RabbitMQ 4 messages with a higher priority overtake others
-/// (<https://www.rabbitmq.com/docs/quorum-queues#priorities>). No argument or right prevents that, and classic queues,
-/// which ignore priorities by default, dead-letter at most once.
+/// (<https://www.rabbitmq.com/docs/quorum-queues#priorities>). No argument or right prevents the overtaking. Classic
+/// queues ignore priorities by default, but cannot serve as lanes, because they may lose messages when they dead-letter
+/// them.
 pub const DELAY_EXCHANGE: &str = "overdue.delay";
 /// Routes Overdue's own messages into their lanes, by the same keys. A message that fits no lane is returned to its
-/// publisher, which then keeps the order in the outbox. In the parked queue the message would count as routed.
+/// publisher, which then keeps the order in the outbox. The exchange has no alternate exchange, because a message that
+/// went to the parked queue would count as published.
 pub const LANES_EXCHANGE: &str = "overdue.lanes";
 /// Routes messages that leave a lane into their due queue. They keep their routing key. A message whose due queue is
 /// missing is parked, because it would otherwise stay in its lane and could hold up the messages behind it.
@@ -41,7 +43,7 @@ pub const PARKED_EXCHANGE: &str = "overdue.parked";
 pub const UNROUTABLE_EXCHANGE: &str = "overdue.unroutable";
 /// Routes events to the queues of their subscribers.
 pub const EVENTS_EXCHANGE: &str = "overdue.events";
-/// Routes messages that the database refuses to store as parked into a queue of their own.
+/// Routes parked messages that the database refuses to store into `UNREADABLE_QUEUE`.
 pub const UNREADABLE_EXCHANGE: &str = "overdue.unreadable";
 /// Routes commands about timers, with any key, into their queue.
 pub const COMMANDS_EXCHANGE: &str = "overdue.commands";
@@ -57,7 +59,8 @@ pub const UNREADABLE_QUEUE: &str = "overdue.v1.unreadable";
 /// (<https://www.rabbitmq.com/docs/quorum-queues#poison-message-handling>).
 pub const DELIVERY_LIMIT: i64 = 20;
 
-/// Time that a foreign publisher's message waits in its own due queue before it moves to that of Overdue's messages.
+/// Time that a foreign publisher's message waits in its own due queue before it moves to the due queue of Overdue's own
+/// messages. `foreign_due_arguments` has the reason.
 const FOREIGN_DUE_TTL_MS: i64 = 30 * 60 * 1000;
 
 /// Delivery limit of the queues whose messages must never be dropped. A parked message returns to its queue each time
@@ -118,6 +121,7 @@ impl Topology {
                 topology.add_lane(LANES_EXCHANGE, DUE_EXCHANGE, &queue, lane, shard);
                 topology.retired.extend(earlier_bindings(&queue, lane, shard));
                 if shard == Shard::FIRST {
+                    // Events whose delivery has failed wait for their retry in the lanes of the first shard.
                     topology.bind(LANES_EXCHANGE, &queue, webhook_key(lane, "*"));
                 }
             }
@@ -132,6 +136,7 @@ impl Topology {
                 topology.add_queue(&queue, due_arguments());
                 // `*` matches exactly one word, so the keys of one shard never match those of another.
                 topology.bind(DUE_EXCHANGE, &queue, routing_key('*', kind, shard));
+                // A message that need not wait (`Hop::Now`) goes directly to the due queue.
                 topology.bind(LANES_EXCHANGE, &queue, routing_key(Hop::Now, kind, shard));
                 topology.due_queues.push(queue);
                 let queue = foreign_due_queue(kind, shard);
@@ -208,8 +213,8 @@ fn exchanges() -> Vec<Exchange> {
     ]
 }
 
-/// Returns the bindings that earlier versions gave to a lane of Overdue's own: to both exchanges, some of them for
-/// every kind.
+/// Returns the bindings of a lane of Overdue's own that `declare` removes, because earlier versions have created them:
+/// one per kind to `overdue.delay`, and those with a wildcard as the kind to `overdue.delay` and `overdue.lanes`.
 fn earlier_bindings(queue: &str, lane: Lane, shard: Shard) -> Vec<Binding> {
     let binding = |source, routing_key| Binding { source, queue: queue.to_owned(), routing_key };
     let of_every_kind = ["*", "#"].into_iter().flat_map(|word| {
@@ -255,8 +260,8 @@ fn due_arguments() -> Arguments {
 
 /// Returns the arguments of a due queue of foreign publishers' messages. Workers of earlier versions do not consume
 /// these queues. During an upgrade, and after a rollback, a message that was not consumed for half an hour therefore
-/// moves to the due queue of Overdue's own messages. So does a message at its delivery limit, which is then counted
-/// from zero.
+/// moves to the due queue of Overdue's own messages. A message that reaches its delivery limit also moves there, and
+/// its deliveries are then counted from zero.
 fn foreign_due_arguments() -> Arguments {
     json!({
         "x-queue-type": "quorum",

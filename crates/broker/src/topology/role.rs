@@ -1,3 +1,5 @@
+//! The part of the topology that a process uses, which depends on its roles.
+
 use super::routing::is_lane_queue;
 use crate::Topology;
 use crate::topology::{

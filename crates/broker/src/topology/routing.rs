@@ -26,8 +26,8 @@ pub(crate) fn foreign_lane_queue(lane: Lane, shard: Shard) -> String {
     format!("overdue.v2.foreign.{lane}{shard}")
 }
 
-/// Returns the queue that earlier versions used for a lane of foreign publishers. Its messages go to the due queues of
-/// Overdue's own.
+/// Returns the retired name of a foreign publishers' lane. Such a queue may still exist after an upgrade, so `declare`
+/// removes its bindings. Its remaining messages expire into the due queues of Overdue's own messages.
 pub(crate) fn earlier_foreign_lane_queue(lane: Lane, shard: Shard) -> String {
     format!("overdue.v1.foreign.{lane}{shard}")
 }
@@ -38,9 +38,11 @@ pub fn due_queue(kind: TimeoutKind, shard: Shard) -> String {
     format!("{DUE_QUEUES}{kind}{shard}")
 }
 
-/// Returns the due queue of this kind and shard for foreign publishers' messages, which may have priorities. The name
-/// ends with a number that begins with 0, which no shard's does. The broker's users of earlier versions may read all
-/// numbered due queues, and so also this one.
+/// Returns the due queue of this kind and shard for foreign publishers' messages, which may have priorities: for
+/// example `overdue.v1.due.payment.0` for the first shard and `overdue.v1.due.payment.01` for the second.
+///
+/// No shard's number begins with 0, so the name differs from those of `due_queue`. The suffix is a number so that a
+/// RabbitMQ user whose permissions cover the numbered due queues may read this queue too.
 #[must_use]
 pub fn foreign_due_queue(kind: TimeoutKind, shard: Shard) -> String {
     format!("{DUE_QUEUES}{kind}.0{}", shard.to_string().trim_start_matches('.'))
@@ -51,8 +53,8 @@ pub(crate) fn is_due_queue(name: &str) -> bool {
     name.starts_with(DUE_QUEUES)
 }
 
-/// Returns the part of a queue's name that all queues of the same use share, such as `overdue.v1.delay`. A user has
-/// rights to all of them or to none.
+/// Returns the first three words of a queue's name, such as `overdue.v1.delay`, which all queues of the same use share.
+/// A RabbitMQ user has rights to all queues of such a group or to none.
 pub(crate) fn group_of_queue(name: &str) -> &str {
     name.match_indices('.').nth(2).map_or(name, |(end, _)| &name[..end])
 }
@@ -81,7 +83,8 @@ pub fn topic_matches(pattern: &str, key: &str) -> bool {
 /// Prefix of the names of endpoints' queues.
 const WEBHOOK_QUEUES: &str = "overdue.v1.webhook.";
 
-/// Stands in place of the kind of timeout in the keys of events that return to their endpoint.
+/// Second word of the routing key of an event that waits in a lane before it returns to its endpoint's queue. The key
+/// of a timeout has its kind in this place.
 const WEBHOOK: &str = "webhook";
 
 /// Returns the queue of the events for an endpoint.

@@ -8,7 +8,7 @@ pub enum Action {
     OrderClose,
     /// Extend the deadline of an order.
     OrderExtend,
-    /// Have a worker check an order now.
+    /// Publish a timeout for an order, so that a worker checks it now.
     OrderLook,
     /// Publish parked messages again.
     ParkedRequeue,

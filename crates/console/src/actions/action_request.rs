@@ -41,25 +41,29 @@ const PROGRESS_INTERVAL: Duration = Duration::from_millis(500);
 const END_ATTEMPTS: u32 = 5;
 
 impl ActionRequest {
-    /// Returns the value of a field, or an empty text. Blanks stay, because they may be part of a name.
+    /// Returns the value of a form field, or an empty text. The value is not trimmed, because blanks may be part of a
+    /// name.
     pub(super) fn field(&self, name: &str) -> &str {
         self.form.exact(name).unwrap_or_default()
     }
 
-    /// Returns the user, as the log of an order names operators.
+    /// Returns the user in the form in which the order log stores an operator.
     pub(super) fn operator(&self) -> Operator {
         Operator { kind: "operator".to_owned(), name: self.page.visitor.name.clone() }
     }
 
-    /// Returns the row that is stored before the action runs.
+    /// Builds the row for `operator_actions`, which `execute` or `execute_in_background` stores before the action runs.
     pub(super) fn record(&self) -> NewAction {
         let note = self.form.optional("note").map(|note| note.chars().take(1_000).collect());
         NewAction { note, ..new_record(&self.page.visitor, Some(self.action), &self.form) }
     }
 
-    /// Runs a short action within the request. An error of `work` is recorded, not returned: an error means that the
-    /// action has not started, because it cannot be recorded. If the same action is already running, its ID is
-    /// returned.
+    /// Runs a short action within the request: stores `record`, awaits `work`, and stores its result in the same row.
+    /// Returns the ID of that row. Doctor and audit may each run only once at a time: for a second run, `work` is
+    /// skipped and the running action's ID is returned.
+    ///
+    /// An error of `work` is stored as the result. This function itself fails only if `record` cannot be stored, and
+    /// then the action has not started.
     pub(super) async fn execute(
         &self,
         record: NewAction,
@@ -78,9 +82,9 @@ impl ActionRequest {
         Ok(id)
     }
 
-    /// As [`Self::execute`], for an action that can take long. The response waits for a moment and then shows the
-    /// progress, while the action continues. `work` receives the action's ID and reports its progress. The process
-    /// waits for it before it exits.
+    /// As [`Self::execute`], for an action that can take long. The action runs in a task of its own, and the response
+    /// waits for it at most `RESPONSE_DELAY_MAX`; after that, the page shows its progress. The process waits for the
+    /// task before it exits. `work` receives the action's ID and a counter for the items that it has handled.
     pub(super) async fn execute_in_background<F: Future<Output = Outcome> + Send + 'static>(
         &self,
         record: NewAction,
@@ -113,6 +117,8 @@ impl ActionRequest {
     }
 }
 
+/// Stores the result of an action in its row. If all attempts fail, the row stays `begun`, and the console later shows
+/// the action as abandoned.
 async fn record_end(actions: &OperatorActions, id: ActionId, (result, handled): Outcome) {
     let (end, after) = match result {
         Ok(after) => (ActionEnd::Done, after),

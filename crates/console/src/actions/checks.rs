@@ -1,3 +1,5 @@
+//! Actions that run `overdue doctor` and `overdue audit` from the console. `page/checks.rs` shows the stored reports.
+
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -13,7 +15,8 @@ use crate::console::Console;
 /// Maximum duration of a check.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// Runs `doctor` or `audit` and stores its report. Only one of each runs at a time in all processes.
+/// Runs `doctor` or `audit` in the background and stores its report. `OperatorActions::begin` starts no second run
+/// while any process is running the same check.
 pub(super) async fn run(request: &ActionRequest) -> Result<ActionId> {
     let name = if request.action == Action::DoctorRun { "doctor" } else { "audit" };
     let record = NewAction { subject: name.to_owned(), note: None, ..request.record() };

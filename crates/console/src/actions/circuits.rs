@@ -8,6 +8,7 @@ use super::action_request::ActionRequest;
 /// Maximum length of a gateway's or endpoint's name.
 const NAME_BYTES_MAX: usize = 64;
 
+/// Stores a request in the database that makes every process probe this gateway or endpoint with its next call.
 pub(super) async fn probe(request: &ActionRequest) -> Result<String> {
     let target = match request.form.get("kind") {
         "gateway" => CircuitTarget::Gateway,

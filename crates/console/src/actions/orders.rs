@@ -16,6 +16,7 @@ const CLOSE_WAIT_MAX: Duration = Duration::from_secs(2);
 /// Maximum extension of a deadline in one step: a year.
 const EXTENSION_MINUTES_MAX: i64 = 525_600;
 
+/// Closes a pending order by making it due now. The usual rules then apply, so an order that was paid is not closed.
 pub(super) async fn close(request: &ActionRequest) -> Result<ActionId> {
     let (id, order, record) = prepare(request).await?;
     let (console, operator, reason) =
@@ -24,6 +25,8 @@ pub(super) async fn close(request: &ActionRequest) -> Result<ActionId> {
         console.check_orders_are_local()?;
         ensure!(order.status == "pending", "the order is {}", order.status);
         shop::make_due(&mut *console.context.pool.get().await?, &id, &reason, Some(&operator)).await?;
+        // `PassiveClose` settles the order in this process, so that the response can show the result. Without it, a
+        // worker settles the order.
         if let Some(passive) = &console.context.passive {
             let actor = Actor { name: "console".to_owned(), reason, operator: Some(operator) };
             passive.settle_if_due(&id, Some(actor), CLOSE_WAIT_MAX).await;
@@ -61,7 +64,8 @@ pub(super) async fn check_again(request: &ActionRequest) -> Result<ActionId> {
     request.execute(record, work).await
 }
 
-/// Loads the order of a form, because its current state is recorded before it is changed.
+/// Loads the order that the form names. Returns its ID, the order, and the row for `operator_actions`, which includes
+/// the order's state before the action.
 async fn prepare(request: &ActionRequest) -> Result<(OrderId, OrderView, NewAction)> {
     let id = OrderId::new(request.field("order"))?;
     let order = load(&request.console, &id).await?;
@@ -79,6 +83,7 @@ fn state_text(order: &OrderView) -> String {
     format!("{}, due at {}", order.status, Deadline::at(order.due_at()))
 }
 
+/// Returns the reason for the order log: the operator's text from the form field `why`, or else `default`.
 fn reason(request: &ActionRequest, default: &str) -> String {
     request.form.optional("why").unwrap_or(default).chars().take(500).collect()
 }

@@ -17,7 +17,7 @@ pub(super) async fn run(request: &ActionRequest) -> Result<ActionId> {
     let mut record = request.record();
     let selection = match request.form.optional("undo") {
         None => selected_messages(&request.form).context(request.page.texts().nothing_chosen)?,
-        // The form of an undo contains only the number of the action that dropped the messages.
+        // The button that undoes a drop sends no message IDs, but the ID of that drop action in the field `undo`.
         Some(id) => {
             let id = id.parse().context("no such action")?;
             record.subject = format!("action {id}");
@@ -25,6 +25,7 @@ pub(super) async fn run(request: &ActionRequest) -> Result<ActionId> {
         }
     };
     let table = ParkedTable::new(request.console.client());
+    // A requeue uses only `from`, to count its messages.
     let (from, to, verb) = match request.action {
         Action::ParkedRestore => (ParkedState::Dropped, ParkedState::Held, "restored"),
         _ => (ParkedState::Held, ParkedState::Dropped, "dropped"),
@@ -77,7 +78,8 @@ async fn requeue_selected(
     request.execute_in_background(record, work).await
 }
 
-/// Returns the value of `changed_by` in the rows of one action. An undo finds all rows of that action by it.
+/// Returns the text that an action stores in the column `changed_by` of the messages that it changes. The text includes
+/// the action's ID, so that `dropped_by` can find these messages for an undo.
 fn changed_by(operator: &str, action: ActionId) -> String {
     format!("{operator} (action {action})")
 }

@@ -1,3 +1,5 @@
+//! Action of the page of processes.
+
 use anyhow::{Result, ensure};
 use store::Processes;
 

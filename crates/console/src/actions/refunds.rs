@@ -8,6 +8,7 @@ use store::{NewAction, Refunds};
 use super::action::Action;
 use super::action_request::{ActionId, ActionRequest};
 
+/// Marks a refund as resolved outside Overdue. The operator must explain how in a note.
 pub(super) async fn resolve(request: &ActionRequest) -> Result<ActionId> {
     let note = format!("{} ({})", required_note(request)?, request.page.visitor.name);
     let (refunds, refund_no, record) = prepare(request).await;
@@ -38,6 +39,7 @@ pub(super) async fn decide(request: &ActionRequest) -> Result<ActionId> {
         let id = OrderId::new(&payment.order_id)?;
         let mut connection = request.console.context.pool.get().await?;
         if request.action == Action::PaymentAccept {
+            // If the gateway has refunded a part of the payment, the operator enters the amount that is left.
             let rest = request.form.optional("rest_minor").map(str::parse).transpose()?;
             shop::accept_payment(&mut connection, &id, &decision, rest).await?;
             return Ok(format!("order {id} is paid"));
@@ -52,7 +54,8 @@ fn required_note(request: &ActionRequest) -> Result<&str> {
     request.form.optional("note").context(request.page.texts().note_required)
 }
 
-/// Returns the table, the number of the form's refund, and the action's record with the refund's current state.
+/// Returns the table of refunds, the refund number from the form, and the row for `operator_actions`, which includes
+/// the refund's state before the action.
 async fn prepare(request: &ActionRequest) -> (Refunds, &str, NewAction) {
     let (refunds, refund_no) = (Refunds::new(request.console.client()), request.field("refund_no"));
     let before = refunds.get(refund_no).await.ok().flatten().map(|refund| match refund.problem {

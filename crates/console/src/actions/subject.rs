@@ -9,7 +9,7 @@ use crate::format::{encode, order_path};
 use crate::page::parked::selection::back_path;
 use crate::parameters::Parameters;
 
-/// Returns the row for `operator_actions`. `None` stands for an unknown action.
+/// Builds the row for `operator_actions`. `action` is `None` if a refused request names no known action.
 pub(crate) fn new_record(visitor: &Visitor, action: Option<Action>, form: &Parameters) -> NewAction {
     NewAction {
         operator: visitor.name.clone(),
@@ -23,8 +23,8 @@ pub(crate) fn new_record(visitor: &Visitor, action: Option<Action>, form: &Param
     }
 }
 
-/// Returns the subject under which an action is recorded, which is the form field that the action itself uses, and the
-/// path of the page that shows the result.
+/// Returns the subject of an action, and the path of the page that shows its result. A form may contain any fields, so
+/// the subject is read from the same field as the action reads: the row then names the object that is really changed.
 pub(super) fn subject_and_page(action: Action, form: &Parameters) -> (String, String) {
     let field = |name| storable(form.exact(name).unwrap_or("-"));
     match action {
@@ -45,6 +45,7 @@ pub(super) fn subject_and_page(action: Action, form: &Parameters) -> (String, St
     }
 }
 
+/// Returns the path of the page that lists the form's timer. A timer's ID has the form `KIND:SUBJECT`.
 fn timers_path(form: &Parameters) -> String {
     match form.exact("timer").and_then(|timer| timer.split_once(':')) {
         Some((_, subject)) => format!("/console/timers?subject={}", encode(subject)),
@@ -52,6 +53,8 @@ fn timers_path(form: &Parameters) -> String {
     }
 }
 
+/// Returns the subject of an action on parked messages: the ID of a single message, the number of several, or the
+/// reason for parking if a whole group is selected.
 fn messages(form: &Parameters) -> String {
     match form.numbers("id").as_slice() {
         [] => storable(form.get("reason")),

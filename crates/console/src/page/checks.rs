@@ -45,6 +45,7 @@ struct AuditReport {
     checks: Vec<Rule>,
 }
 
+/// Result of one rule of the audit.
 #[derive(Deserialize)]
 struct Rule {
     name: String,
@@ -71,7 +72,8 @@ pub(crate) async fn audit(console: ConsoleState, l: Layout) -> Response {
     render(&AuditPage { last, report: report.map(in_language), is_running, l })
 }
 
-/// Returns time and report of the last run.
+/// Returns the last run of the check `name`, and its report. The run is `Ok(None)` if the check has never run. The
+/// report is `None` if there is no run, or if its JSON cannot be parsed.
 async fn last<T: for<'a> Deserialize<'a>>(
     console: &Console,
     name: &str,

@@ -24,13 +24,13 @@ struct FailurePage {
 #[template(path = "no_access.html")]
 struct NoAccessPage<'a> {
     language: Language,
-    /// Reference to the folder of all pages.
+    /// Relative URL of the console's root, from which the page loads its style sheet.
     root: String,
     status: StatusCode,
     why: &'a str,
 }
 
-/// Returns the page for a request of this path that is not accepted.
+/// Returns the page for a request whose user could not be authenticated. `path` is the requested path.
 pub(crate) fn no_access(path: &str, status: StatusCode, language: Language, why: &str) -> Response {
     rendered(status, &NoAccessPage { language, root: to_root(path), status, why })
 }
@@ -60,7 +60,8 @@ async fn page(
     why: &str,
     back: Option<&str>,
 ) -> Response {
-    // The address of an action cannot be opened with GET, so the links of the frame use the page with its button.
+    // The frame has links to the current page, such as those that switch the language. The URL of an action accepts
+    // only POST, so these links lead to `back` instead.
     let request = request.with_page(back.unwrap_or("/console"));
     let back = back.map(|back| request.link(back));
     let l = Layout { title: title.to_owned(), ..Layout::new(console, request).await }.without_refresh();

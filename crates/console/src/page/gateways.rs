@@ -28,13 +28,13 @@ struct Row {
     call: String,
     is_default: bool,
     open_since: Option<OffsetDateTime>,
-    /// Number of processes in which it is open, and number of all that have it.
+    /// Text such as `1 / 3`: the circuit breaker is open in one of the three processes that have it.
     open_in: String,
     next_probe: Option<OffsetDateTime>,
     fault: Option<String>,
     fault_at: Option<OffsetDateTime>,
     in_flight: String,
-    /// Operator and reason, if the endpoint is stopped.
+    /// Text with operator and reason, and the time of the stop, if the endpoint is stopped.
     stopped: Option<(String, OffsetDateTime)>,
 }
 
@@ -44,7 +44,7 @@ pub(crate) async fn show(l: Layout) -> Response {
     render(&GatewaysPage { gateways, endpoints, l })
 }
 
-/// States of all processes by name and kind of call.
+/// States of a circuit breaker in all processes, by the name of the gateway or endpoint and the kind of call.
 type Circuits<'a> = BTreeMap<(&'a str, &'a str), Vec<&'a CircuitState>>;
 
 fn circuits(database: &DatabaseState, target: CircuitTarget) -> Circuits<'_> {

@@ -70,6 +70,8 @@ pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
     render(&LanesPage { source, has_broker: console.snapshots.has_broker(), groups, l })
 }
 
+/// Returns the row of a queue. `attended` is the result of `attended_endpoints`. `by_management` is true if the figures
+/// come from the management API; AMQP does not report unacknowledged and stuck messages.
 fn row(queue: &QueueState, attended: &BTreeSet<String>, by_management: bool) -> Row {
     let unknown = || "–".to_owned();
     let ttl_ms = queue.ttl_ms().or_else(|| ttl_by_name(&queue.name));
@@ -85,8 +87,8 @@ fn row(queue: &QueueState, attended: &BTreeSet<String>, by_management: bool) -> 
     }
 }
 
-/// Returns the TTL of a lane in milliseconds, which its name contains; `None` means that the queue is no lane. AMQP
-/// does not report arguments of queues.
+/// Returns the TTL of a lane in milliseconds, or `None` if the queue is no lane. The TTL is read from the name, because
+/// AMQP does not report the arguments of a queue.
 pub(super) fn ttl_by_name(queue: &str) -> Option<u64> {
     let [current, old] = FOREIGN_LANES;
     let rest = ["overdue.v1.delay.", current, old].iter().find_map(|prefix| queue.strip_prefix(prefix))?;

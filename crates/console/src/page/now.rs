@@ -39,6 +39,8 @@ struct Latency {
     max: String,
 }
 
+/// `PendingCount` is one row of the table of waiting work, such as the orders that are due soon or the rows of the
+/// outbox.
 struct PendingCount {
     name: &'static str,
     count: String,
@@ -92,8 +94,8 @@ fn begin_of_minute(now: OffsetDateTime) -> OffsetDateTime {
         - time::Duration::nanoseconds(now.nanosecond().into())
 }
 
-/// Returns four rows for the chart: the minutes in seconds since 1970, then p50, p99 and the maximum in milliseconds. A
-/// minute in which nothing was closed has `null` in the last three.
+/// Returns the data of the chart as four JSON arrays with one element per minute: the minute in seconds since 1970,
+/// then p50, p99 and the maximum in milliseconds. A minute in which nothing was closed has `null` in the last three.
 fn points(database: &DatabaseState, now: OffsetDateTime) -> String {
     let last = begin_of_minute(now);
     let minutes: Vec<OffsetDateTime> =
@@ -112,6 +114,7 @@ fn points(database: &DatabaseState, now: OffsetDateTime) -> String {
 
 fn pending(database: &DatabaseState, l: &Layout) -> Vec<PendingCount> {
     let (t, overview) = (l.t, &database.overview);
+    // `held_orders` counts the orders that a worker keeps in memory until they are due.
     let held: i64 = database.running_processes().map(|process| process.heartbeat.held_orders).sum();
     let pending = |name, count, oldest| PendingCount { name, count, oldest };
     vec![

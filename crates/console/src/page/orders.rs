@@ -45,7 +45,8 @@ pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
 
 async fn search(console: &Console, search_text: &str) -> Result<Vec<OrderLine>> {
     let mut connection = console.context.pool.get().await?;
-    // PostgreSQL would reject some invalid IDs, so they are not queried.
+    // A text that is too long or has control characters begins no ID, so it is not sent to PostgreSQL. `OrderId::new`
+    // is called only for its error, which explains the rule.
     if search_text.len() > OrderId::LENGTH_MAX || search_text.chars().any(char::is_control) {
         OrderId::new(search_text)?;
         bail!("not a valid order ID");

@@ -135,7 +135,8 @@ impl ProblemFinder<'_> {
             .collect()
     }
 
-    /// Returns the problems that wait for an operator, and actions that one has left unfinished.
+    /// Returns the problems that only an operator can end: parked messages, stopped endpoints, and actions whose result
+    /// was never recorded.
     fn for_operators(&self, database: &DatabaseState) -> Vec<Problem> {
         let t = self.l.t;
         let parked = database.groups.iter().map(|group| {
@@ -167,10 +168,13 @@ impl ProblemFinder<'_> {
                 CircuitTarget::Endpoint => problem(Severity::Warning, self.l.t.problem_endpoint),
             });
         }
-        // The console has no list of endpoints, so only `overdue doctor` reports a missing role `webhooks`.
+        // `false` leaves out the check for the role `webhooks`. That role is needed only if endpoints are configured,
+        // and the console has no list of them, so only `overdue doctor` reports it.
         for Finding { object, problem, advice } in process_findings(&database.processes, false) {
-            let is_role = object.starts_with("role") || object == "processes" && !problem.contains("version");
-            let severity = if is_role { Severity::Critical } else { Severity::Minor };
+            // A missing role is critical, and so is "processes: none is running". The only other finding about
+            // "processes" is that their versions differ.
+            let lacks_role = object.starts_with("role") || object == "processes" && !problem.contains("version");
+            let severity = if lacks_role { Severity::Critical } else { Severity::Minor };
             let text = format!("{object}: {problem}");
             found.push(Problem { advice, ..self.problem(severity, &text, None, "/console/processes") });
         }
@@ -180,8 +184,8 @@ impl ProblemFinder<'_> {
     fn of_queue(&self, queue: &QueueState, attended: &BTreeSet<String>) -> Vec<Problem> {
         let problem = |text: &str| self.problem(Severity::Critical, text, None, "/console/lanes");
         let mut found = Vec::new();
-        // Held messages have expired, and the next queue has not accepted them yet. There are some at any moment, so
-        // they count only if nothing else is in the lane.
+        // `held()` counts messages that have expired in a lane and that the next queue has not accepted yet. A busy
+        // lane has some at any moment, so they count as stuck only if no other message waits in the lane.
         if queue.held() > 0 && queue.ttl_ms().is_some() && queue.messages_ready == 0 {
             let text = fill(self.l.t.problem_stuck, &[&queue.name, &number(queue.held())]);
             found.push(problem(&text).marked(Part::Lanes, self.marks.mark_stuck));
@@ -207,8 +211,8 @@ impl Problem {
 /// Prefix of the names of the due queues.
 pub(crate) const DUE_QUEUES: &str = "overdue.v1.due.";
 
-/// Returns true if a process should consume the queue whenever it has messages. `attended` is the result of
-/// `attended_endpoints`: their queues rightly have no consumer while deliveries are paused.
+/// Returns true if the queue should have a consumer whenever it has messages. The queues of the endpoints in `attended`
+/// (see `attended_endpoints`) are exempt, because they have no consumer while their deliveries are paused.
 pub(crate) fn is_consumed(queue: &str, attended: &BTreeSet<String>) -> bool {
     queue.starts_with(DUE_QUEUES)
         || matches!(queue, "overdue.v1.commands" | "overdue.v1.parked")

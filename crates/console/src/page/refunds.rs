@@ -1,6 +1,7 @@
-//! Page of the refunds, and of the payments that need an operator. Both are rows of `refunds`. A number that begins
-//! with `overdue-` is a refund, `unplaced-` a payment that could not be credited to an order, and `disputed-` one that
-//! Overdue neither keeps nor refunds by itself, such as a possible second payment.
+//! Page of the refunds, and of the payments that need an operator. Both are rows of the table `refunds`, and the prefix
+//! of `refund_no` distinguishes them. `overdue-` marks a refund. `unplaced-` marks a payment that could not be credited
+//! to an order. `disputed-` marks a payment that Overdue neither keeps nor refunds by itself, such as a possible second
+//! payment.
 
 use askama::Template;
 use axum::response::Response;
@@ -27,6 +28,7 @@ struct RefundsPage {
 pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
     let l = l.without_refresh();
     let refunds = Refunds::new(console.client());
+    // `after` names the last row of the previous page as `CREATED_AT|REFUND_NO`.
     let after = l.request.query.get("after").split_once('|');
     let after = after.and_then(|(at, refund_no)| Some((OffsetDateTime::parse(at, &Rfc3339).ok()?, refund_no)));
     let needing = refunds.needing_person(after, ROWS).await;
@@ -60,13 +62,14 @@ impl RefundsPage {
         plain(&format!("{} · {} · {transaction}", refund.gateway, refund.trade_no))
     }
 
-    /// Only refunds with this prefix were sent to a gateway under their number, so only they can be retried.
+    /// Returns true for a real refund. Other rows are payments, for which no refund was requested that could be
+    /// retried.
     fn can_be_retried(&self, refund: &RefundRecord) -> bool {
         refund.refund_no.starts_with("overdue-")
     }
 
-    /// Returns true if an operator may accept the payment for its order. `went_back` means that the gateway has
-    /// refunded some or all of it.
+    /// Returns true if an operator may accept the payment for its order: it is unplaced, and some of its money is left.
+    /// `went_back` means that the gateway has refunded some or all of it, and `amount_minor` is then the rest.
     fn can_be_accepted(&self, refund: &RefundRecord) -> bool {
         refund.refund_no.starts_with("unplaced-") && !(refund.went_back && refund.amount_minor == Some(0))
     }
@@ -76,8 +79,8 @@ impl RefundsPage {
         (refund.refund_no.starts_with("unplaced-") || refund.refund_no.starts_with("disputed-")) && !refund.went_back
     }
 
-    /// Returns the amount that may be left of a payment of which a part was refunded at the gateway. An operator who
-    /// accepts it can correct the amount.
+    /// Returns the remaining amount of a payment that the gateway has partly refunded. The form for accepting the
+    /// payment suggests this amount, and the operator can correct it.
     fn rest_minor(&self, refund: &RefundRecord) -> Option<i64> {
         refund.amount_minor.filter(|rest| refund.went_back && *rest > 0)
     }

@@ -1,4 +1,4 @@
-//! Page of the watch: the report of `overdue watch`.
+//! Page with the report of `overdue watch`. During a watch, Overdue changes no order, and records what it would do.
 
 use std::time::Duration;
 
@@ -37,8 +37,9 @@ impl WatchPage {
         fill(self.l.t.watch_pending, &[&number(*seen), &in_shop, &number(*with_timeout)])
     }
 
-    /// Returns what the switch from watching to closing would do with the overdue orders, or has done: recent ones
-    /// close at once, and older ones are held for an operator. `None` means that they cannot be listed.
+    /// Describes what the switch from watching to closing has done with the overdue orders, or would do now: recent
+    /// ones close at once, and older ones are held for an operator. Returns `None` before the switch if the report
+    /// lacks the pending orders.
     fn switch(&self, Report { period, pending, .. }: &Report) -> Option<String> {
         Some(match (period.closed_at_once.zip(period.held), pending) {
             (Some((at_once, held)), _) => fill(self.l.t.watch_switched, &[&number(at_once), &number(held)]),
@@ -53,6 +54,8 @@ impl WatchPage {
         fill(self.l.t.watch_delays, &[&text(delays.p50_s), &text(delays.p99_s), &text(delays.max_s)])
     }
 
+    /// Returns the groups of orders for which Overdue's decision differs from what happened in the shop, each with its
+    /// heading.
     fn differences<'a>(&self, report: &'a Report) -> [(&'static str, &'a OrderGroup); 4] {
         let (t, comparison) = (self.l.t, &report.comparison);
         [
@@ -84,7 +87,7 @@ impl WatchPage {
         plain(&[late, amount].into_iter().chain(texts).flatten().collect::<Vec<_>>().join(" · "))
     }
 
-    /// Returns the reason why a sample has no changes, if it has none.
+    /// Returns the text to show if the report's sample of how closes would change the stock has no changes to list.
     fn without_changes(&self, sample: &StockSample) -> Option<&'static str> {
         match sample {
             StockSample::Changes(changes) => changes.is_empty().then_some(self.l.t.watch_no_items),

@@ -63,7 +63,8 @@ impl Language {
     }
 }
 
-/// Parses a language with its weight. `None` means that it is unavailable or not accepted.
+/// Parses one entry of `Accept-Language`, such as `zh-CN;q=0.9`, into weight and language. Returns `None` if the
+/// console lacks the language, or if the weight is invalid or 0, which means "not acceptable".
 fn weighted(range: &str) -> Option<(f64, Language)> {
     let (tag, parameters) = range.split_once(';').unwrap_or((range, ""));
     let weight = parameters.trim().strip_prefix("q=").map_or(Some(1.0), |weight| weight.trim().parse().ok())?;

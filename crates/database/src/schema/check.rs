@@ -1,3 +1,5 @@
+//! Check that the schema in the database fits this program: its migrations, its SQL functions and the search path.
+
 use sqlx::migrate::Migration;
 use sqlx::{AssertSqlSafe, PgConnection};
 
@@ -39,7 +41,8 @@ pub async fn check(connection: &mut PgConnection) -> Result<i64, SchemaError> {
     shadowed_table(connection).await?.map_or(Ok(found), Err)
 }
 
-/// Returns the error for a schema that lacks migrations, or for a database that cannot have them.
+/// Returns the error for a schema that lacks migrations. If the database is not in UTF-8, the error reports that
+/// instead, because `overdue migrate` would fail.
 async fn behind(connection: &mut PgConnection, found: i64) -> Result<SchemaError, sqlx::Error> {
     let encoding = unfit_encoding(connection, found).await?;
     Ok(encoding.map_or(SchemaError::Behind { found, needed: needed() }, SchemaError::Encoding))
@@ -61,24 +64,27 @@ async fn shadowed_table(connection: &mut PgConnection) -> Result<Option<SchemaEr
     Ok(found.map(|(found, own, schema, search_path)| SchemaError::Shadowed { found, own, schema, search_path }))
 }
 
-/// Returns true if all newer migrations support this program.
+/// Returns true if this program can run on a schema with newer migrations than its own. Each migration's row has in
+/// `oldest_program` the migration that a program must at least contain.
 async fn supports_this_program(connection: &mut PgConnection) -> Result<bool, sqlx::Error> {
     if !has_oldest_program(connection).await? {
         return Ok(false);
     }
-    // The value is missing for a moment after a migration was applied.
+    // `migrate` sets `oldest_program` just after it has applied a migration. Until then, the null counts as
+    // unsupported.
     let question = "select bool_and(coalesce(oldest_program <= $1, false)) from overdue_migrations where version > $1";
     sqlx::query_scalar(question).bind(needed()).fetch_one(connection).await
 }
 
+/// Returns true if the table of migrations has the column `oldest_program`, which `migrate` adds.
 pub(super) async fn has_oldest_program(connection: &mut PgConnection) -> Result<bool, sqlx::Error> {
     let question = "select exists (select from pg_attribute
                     where attrelid = to_regclass($1) and attname = 'oldest_program' and not attisdropped)";
     sqlx::query_scalar(question).bind(TABLE).fetch_one(connection).await
 }
 
-/// Returns the reason why the table of migrations is missing: a previous version used another one, it is in a schema
-/// outside the search path, or there is none.
+/// Returns the error for a session that finds no `overdue_migrations`. Either the table is in a schema outside the
+/// search path, or the migrations are still listed in sqlx's own table, or none has been applied.
 async fn missing(connection: &mut PgConnection) -> Result<SchemaError, sqlx::Error> {
     let other_schema: Option<(String, String)> = sqlx::query_as(
         "select nspname::text, current_setting('search_path') from pg_class c join pg_namespace n on n.oid = relnamespace
@@ -94,6 +100,8 @@ async fn missing(connection: &mut PgConnection) -> Result<SchemaError, sqlx::Err
         sqlx::query_scalar("select to_regclass($1) is not null").bind(SHARED_TABLE).fetch_one(&mut *connection).await?;
     let mut found = 0;
     if shared {
+        // A shop's own migrations may be in this table too. sqlx numbers them by timestamps, which the limit leaves
+        // out.
         let newest = format!("select coalesce(max(version) filter (where version < 1000), 0) from {SHARED_TABLE}");
         found = sqlx::query_scalar(AssertSqlSafe(newest)).fetch_one(&mut *connection).await?;
     }

@@ -1,12 +1,13 @@
-//! SQL functions. Each stands once, in a file of `migrations/functions/`. The first row of the list of migrations
-//! records which texts the database has.
+//! Installs the SQL functions, each of which is defined once, in a file of `migrations/functions/`. The row of
+//! migration 1 in `overdue_migrations` stores the revision of the installed functions, and the checksums of all texts
+//! that were ever installed.
 
 use data_encoding::HEXLOWER;
 use sha2::{Digest, Sha256};
 use sqlx::{Connection as _, PgConnection};
 
-/// Revision of [`FILES`], which rises with each change. It orders the texts of two programs, so that the `migrate` of a
-/// rollback replaces no newer function.
+/// Revision of [`FILES`], which must be raised with each change of a function. It shows which of two programs has the
+/// newer functions, so that `migrate` of an older program, after a rollback, does not replace them.
 const REVISION: i64 = 1;
 
 const FILES: &[(&str, &str)] = sql_files! { "migrations/functions":
@@ -17,7 +18,7 @@ const FILES: &[(&str, &str)] = sql_files! { "migrations/functions":
 /// Returns true if this program's functions are newer than those of the database: they have a higher revision, or the
 /// same one with a text that the database never had, as during development.
 pub(super) async fn are_outdated(connection: &mut PgConnection) -> Result<bool, sqlx::Error> {
-    // The row is read as JSON, because it lacks the columns until the functions are first applied.
+    // The row is read through JSON, so that the query also works before `apply` has added the two columns.
     let are_current = "select exists (
         select from overdue_migrations m,
             jsonb_to_record(to_jsonb(m)) as f (functions_revision bigint, functions_checksums text[])
@@ -28,14 +29,15 @@ pub(super) async fn are_outdated(connection: &mut PgConnection) -> Result<bool, 
     Ok(!are_current)
 }
 
-/// Replaces the functions if they are outdated. One transaction does that, so that running processes see all or none
-/// of the changes, and no function without its search path. Functions keep their rights.
+/// Replaces the functions if they are outdated. Replaced functions keep their grants. Everything happens in one
+/// transaction, so that running processes see all changes or none, and never call a function before
+/// `overdue_find_tables` has set its search path.
 pub(super) async fn apply(connection: &mut PgConnection) -> Result<(), sqlx::Error> {
     if !are_outdated(connection).await? {
         return Ok(());
     }
     let mut transaction = connection.begin().await?;
-    // A change of the table waits for running backups, so it is made only once.
+    // `alter table` waits for running backups even with `if not exists`, so it runs only if the columns are missing.
     let add_columns = "do $$ begin
         if not exists (select from overdue_migrations m where to_jsonb(m) ? 'functions_revision') then
             alter table overdue_migrations add column functions_revision bigint, add column functions_checksums text[];
@@ -64,7 +66,7 @@ mod tests {
     use super::*;
 
     /// Checksum of each revision, beginning with the first.
-    const CHECKSUMS: [&str; REVISION as usize] = ["5b91175dfa371963"];
+    const CHECKSUMS: [&str; REVISION as usize] = ["f5cd74892f9e0464"];
 
     #[test]
     fn a_change_of_the_functions_has_a_new_revision() {

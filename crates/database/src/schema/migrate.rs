@@ -1,3 +1,5 @@
+//! `overdue migrate`: applies the missing migrations one at a time, and then the SQL functions.
+
 use std::time::Duration;
 
 use sqlx::migrate::MigrateError;
@@ -11,8 +13,9 @@ use crate::encoding::unfit_encoding;
 /// Maximum wait of a migration for a table. All later users of the table wait behind it.
 const LOCK_TIMEOUT_MS: u32 = 1000;
 
-/// Lock that lets only one program at a time migrate a schema. The lock for `public` is the one that previous versions
-/// use.
+/// Statement that takes the advisory lock which lets only one program at a time migrate a schema. The key is hashed
+/// with the OID of the schema that has Overdue's tables, or will get them. For `public` it is hashed with 0, so that it
+/// equals the fixed key that older programs lock.
 const MIGRATION_LOCK: &str = "select pg_advisory_lock(hashtextextended('overdue.migrate', coalesce((
     select n.oid::bigint from pg_namespace n
     where n.nspname <> 'public'
@@ -30,7 +33,8 @@ const LOCKED_RETRY_DELAY: Duration = Duration::from_secs(3);
 pub async fn migrate(connection: &mut PgConnection) -> Result<i64, SchemaError> {
     // Indexes of large tables, and the wait for another program, take longer than the statement timeout.
     sqlx::raw_sql("set statement_timeout = 0; set lock_timeout = 0").execute(&mut *connection).await?;
-    // Migrations may change rows during a watch, too.
+    // During a watch, the trigger `overdue_watch_guard` refuses changes by sessions that have this setting on.
+    // Migrations must be able to change rows even then.
     sqlx::raw_sql("set overdue.is_program = off").execute(&mut *connection).await?;
     // The setting exists since PostgreSQL 17.
     let unlimited = "select set_config(name, '0', false) from pg_settings where name = 'transaction_timeout'";
@@ -49,10 +53,12 @@ pub async fn migrate(connection: &mut PgConnection) -> Result<i64, SchemaError> 
     }
     for migration in MIGRATOR.iter() {
         match apply(connection, migration.version).await {
-            // Each migration is recorded immediately, because an old process may start before the next one is complete.
+            // `oldest_program` is set after each migration, because an older program that starts in between needs it to
+            // accept the schema.
             Ok(()) => record_oldest_programs(connection).await?,
+            // The database has a migration that this program lacks, so a newer program has migrated it.
             Err(MigrateError::VersionMissing(_)) => match check(connection).await {
-                // The `migrate` of a newer program has ended before its functions.
+                // The newer program was interrupted before it had replaced the functions, so this one installs its own.
                 Err(SchemaError::OldFunctions) => break,
                 checked => return checked,
             },
@@ -70,15 +76,16 @@ pub async fn migrate(connection: &mut PgConnection) -> Result<i64, SchemaError> 
         tracing::warn!("the list of migrations is in use; replacing the functions is repeated");
         tokio::time::sleep(LOCKED_RETRY_DELAY).await;
     }
-    // The schema may have been renamed.
+    // The functions have the schema's name in their search path, so that path is set again in case the schema was
+    // renamed.
     sqlx::raw_sql("select overdue_find_tables()").execute(&mut *connection).await?;
     Ok(newest_migration(connection).await?)
 }
 
 /// Applies the missing migrations up to this one.
 ///
-/// A change of a table waits until the table is unused, and all later users wait behind it. The wait is therefore
-/// short, and the migration is repeated.
+/// `alter table` waits until the table is unused, and all later statements on the table wait behind it. A migration
+/// therefore gives up after `LOCK_TIMEOUT_MS`, and is repeated until it gets its locks.
 async fn apply(connection: &mut PgConnection, version: i64) -> Result<(), MigrateError> {
     loop {
         let done = MIGRATOR.run_to(version, &mut *connection).await;
@@ -97,12 +104,15 @@ fn reason(error: &sqlx::Error) -> String {
 }
 
 fn is_locked(error: &sqlx::Error) -> bool {
-    // A deadlock is also a wait for a lock.
+    // The codes are `lock_not_available` and `deadlock_detected`.
     matches!(error.as_database_error().and_then(|refusal| refusal.code()).as_deref(), Some("55P03" | "40P01"))
 }
 
-/// Records the oldest supported program for each migration. Older programs, which do not contain the migration, read it
-/// there. A migration that has excluded older programs since, as that of the watch does, stays as it is.
+/// Stores in `oldest_program` of each migration the oldest program that can run with it. Older programs do not contain
+/// the migration's file, so they can read this only from the table.
+///
+/// A row whose `oldest_program` equals its own version is not changed, because `overdue_begin_watch` sets that value to
+/// keep programs without the watch from starting.
 async fn record_oldest_programs(connection: &mut PgConnection) -> Result<(), sqlx::Error> {
     if !has_oldest_program(connection).await? {
         let add = "alter table overdue_migrations add column if not exists oldest_program bigint";

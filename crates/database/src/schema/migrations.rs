@@ -19,12 +19,13 @@ pub(super) const FILES: &[(&str, &str)] = sql_files! { "migrations":
 /// database.
 pub(super) const TABLE: &str = "overdue_migrations";
 
-/// Beginning of a migration's first line that names the oldest program which can run on its schema. The number after it
-/// is the newest migration that this program contains. Without such a line, the program must contain the migration
-/// itself.
+/// Prefix of a migration's first line. Programs are identified by the newest migration that they contain, so `-- oldest
+/// program: 18` means that a program with at least 18 migrations can run on the migrated schema. Without such a line, a
+/// program must contain the migration itself.
 const OLDEST_PROGRAM: &str = "-- oldest program: ";
 
-/// Table that previous versions used, and that a shop with sqlx uses.
+/// Default table of sqlx for migrations. It may list those of a shop, and those of Overdue until `move_migration_table`
+/// has moved them.
 pub(super) const SHARED_TABLE: &str = "_sqlx_migrations";
 
 pub(super) static MIGRATOR: LazyLock<Migrator> = LazyLock::new(|| {
@@ -37,7 +38,7 @@ pub(super) static MIGRATOR: LazyLock<Migrator> = LazyLock::new(|| {
     migrator
 });
 
-/// Returns the oldest program that a migration supports.
+/// Returns the number in a migration's `OLDEST_PROGRAM` line, if it has one.
 pub(super) fn oldest_program(sql: &str) -> Option<i64> {
     sql.strip_prefix(OLDEST_PROGRAM)?.lines().next()?.trim().parse().ok()
 }
@@ -47,7 +48,8 @@ pub(super) fn needed() -> i64 {
     FILES.len() as i64
 }
 
-/// Moves Overdue's rows from sqlx's own table, where previous versions recorded migrations. Those of the shop stay.
+/// Moves Overdue's rows from `SHARED_TABLE` into `TABLE`, if that does not exist yet. The rows are recognised by
+/// version and checksum, so that those of the shop stay. `SHARED_TABLE` is dropped if it is empty afterwards.
 pub(super) async fn move_migration_table(connection: &mut PgConnection) -> Result<(), sqlx::Error> {
     let (ours, shared): (bool, bool) =
         sqlx::query_as("select to_regclass($1) is not null, to_regclass($2) is not null")

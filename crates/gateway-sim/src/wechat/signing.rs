@@ -10,6 +10,7 @@ use crate::message::{Reply, SimRequest};
 use crate::shared::Shared;
 use crate::{API_V3_KEY, MCHID, MERCHANT_SERIAL, Mishap, Signer};
 
+/// Returns data encrypted with the API v3 key, as the JSON object in which notifications and certificates carry it.
 pub(super) fn encrypted(plain: &[u8], associated_data: &str) -> Value {
     let nonce = &uuid::Uuid::now_v7().simple().to_string()[20..32];
     let mut data = plain.to_vec();

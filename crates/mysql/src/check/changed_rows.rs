@@ -35,7 +35,7 @@ pub enum RowChangeKind {
     Deleted,
 }
 
-/// Table whose rows are compared.
+/// Columns of a table whose rows are compared.
 #[derive(Debug, Clone)]
 struct Columns {
     /// Name of each column, and the SQL that returns it as a text. `{}` in the SQL stands for the table's alias.
@@ -47,14 +47,17 @@ struct Columns {
 /// Key of a row: the quoted name of its table, and the values of its primary key.
 type RowKey = (String, Vec<String>);
 
-/// Rows that the statements of a transaction have touched.
+/// Rows that the statements of a trial have touched. `trial.rs` calls `note_before` before each statement,
+/// `note_inserted` after each `insert`, and at last `changes`, which reads the rows again and compares them.
 #[derive(Default)]
 pub(super) struct ChangedRows {
+    /// Columns by the quoted name of their table.
     tables: BTreeMap<String, Columns>,
     /// Rows in the order in which they were touched: the key as texts, the key as values for queries, and the columns
     /// before the first change (`None` for a new row).
     before: Vec<(RowKey, Vec<Value>, Option<Vec<Value>>)>,
-    /// Changes of rows that cannot be found again: new ones whose key the server does not generate, and those of views.
+    /// Changes that are only counted, because their rows cannot be read again by key: rows of views and of tables
+    /// without a primary key, and new rows whose key the server does not generate.
     counted: Vec<RowChange>,
 }
 
@@ -85,7 +88,8 @@ impl ChangedRows {
         Ok(())
     }
 
-    /// Remembers rows that an `insert` has added, from the first ID that it has generated.
+    /// Remembers the `count` rows that an `insert` has added. `first_id` is the first ID that the server has generated
+    /// for them, or 0 if it has generated none.
     pub(super) async fn note_inserted(
         &mut self,
         connection: &mut MySqlConnection,
@@ -114,6 +118,8 @@ impl ChangedRows {
         self.counted.push(RowChange { table, key: String::new(), kind, columns });
     }
 
+    /// Remembers a row, unless an earlier statement has touched it. The first `key_columns` values of `row` are its
+    /// primary key, and the others are all of its columns as texts. `existed` is false for an inserted row.
     fn add(&mut self, table: &str, key_columns: usize, row: Row, existed: bool) {
         let mut values: Vec<Value> = row.0.into_iter().map(|(_, value)| value).collect();
         let texts = values.split_off(key_columns);
@@ -189,7 +195,8 @@ impl ChangedRows {
 }
 
 impl Columns {
-    /// Returns the columns of the primary key, and all columns as texts, as two lists for a `select`.
+    /// Returns the columns of the primary key, and all columns as texts, as two lists for a `select`. The second list
+    /// begins with a comma, so that it can follow the first.
     fn selected(&self, alias: &str) -> (String, String) {
         let alias = quoted(alias);
         let keys: Vec<String> = self.key.iter().map(|column| format!("{alias}.{}", quoted(column))).collect();

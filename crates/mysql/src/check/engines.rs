@@ -1,4 +1,5 @@
-//! Tables whose changes cannot be rolled back. A close could leave half of itself there, and a check would change them.
+//! Part of `overdue shop check` that reports tables without transactions, such as those of MyISAM. Their changes cannot
+//! be rolled back, so a failed close would stay half done, and a trial close would change them for good.
 
 use std::collections::BTreeSet;
 
@@ -29,10 +30,10 @@ impl Check<'_> {
         let database = Query::new("select database()").row(self.connection).await?.at(0).to_string();
         let changes = self.file.changes();
         let changes = changes.map(|change| (change.statement.line, changed_tables(&change.statement, &database)));
-        let mut open: Vec<(usize, Table)> =
+        let mut unchecked: Vec<(usize, Table)> =
             changes.flat_map(|(line, tables)| tables.into_iter().map(move |table| (line, table))).collect();
         let mut seen = BTreeSet::new();
-        while let Some((line, table)) = open.pop() {
+        while let Some((line, table)) = unchecked.pop() {
             if !seen.insert(table.clone()) {
                 continue;
             }
@@ -42,7 +43,7 @@ impl Check<'_> {
                 let advice = format!("without them, a close can be left half done: alter table {name} engine = InnoDB");
                 self.report.fault(Some(line), problem, advice);
             }
-            open.extend(behind(self.connection, &table).await?.into_iter().map(|table| (line, table)));
+            unchecked.extend(changed_with(self.connection, &table).await?.into_iter().map(|table| (line, table)));
         }
         Ok(())
     }
@@ -62,7 +63,7 @@ async fn unsafe_engine(connection: &mut MySqlConnection, table: &Table) -> Resul
 }
 
 /// Returns the tables that change with this one: those of a view, and those that its triggers change.
-async fn behind(connection: &mut MySqlConnection, table: &Table) -> Result<Vec<Table>, ShopError> {
+async fn changed_with(connection: &mut MySqlConnection, table: &Table) -> Result<Vec<Table>, ShopError> {
     let view = "select view_definition from information_schema.views where true";
     let mut tables = Vec::new();
     for row in rows_about(connection, view, ["table_schema", "table_name"], table).await? {
@@ -82,7 +83,8 @@ async fn behind(connection: &mut MySqlConnection, table: &Table) -> Result<Vec<T
     Ok(tables)
 }
 
-/// Returns rows of `information_schema` about a table. `columns` have the names of its database and of the table.
+/// Runs `select`, a query of `information_schema` that ends with a condition, for one table. `columns` are the two
+/// columns of the query that hold the name of the database and the name of the table.
 async fn rows_about(
     connection: &mut MySqlConnection,
     select: &str,

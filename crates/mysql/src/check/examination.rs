@@ -7,15 +7,16 @@ use super::report::Report;
 use crate::file::ShopFile;
 use crate::orders::ShopDatabase;
 
-/// State of one test of a shop file against its database. The other files of this folder add the parts of the test as
-/// methods. An order on trial is closed in a transaction that is rolled back.
+/// State of one run of `overdue shop check`, which tests a shop file against its database. The other files of this
+/// folder add the parts of the test as methods, and `run` in `mod.rs` calls them.
 pub(super) struct Check<'a> {
     pub(super) connection: &'a mut MySqlConnection,
     pub(super) file: &'a ShopFile,
     pub(super) report: Report,
     /// Rights that the statements need and the user lacks.
     pub(super) missing: Grants,
-    /// Lines of the statements that have found a row for an order on trial.
+    /// Line numbers, in the shop file, of the statements that have returned or matched a row during a trial: a close or
+    /// payment in a transaction that is rolled back.
     pub(super) lines_with_rows: BTreeSet<usize>,
 }
 

@@ -16,10 +16,10 @@ impl Grants {
             match statement.verb().as_str() {
                 "update" if is_changed => rights.extend(["select", "update"]),
                 "delete" if is_changed => rights.extend(["select", "delete"]),
-                // A check reads the new rows, too.
+                // `overdue shop check` also reads the inserted rows, to show them.
                 "insert" if is_changed => rights.extend(["select", "insert"]),
                 "replace" if is_changed => rights.extend(["select", "insert", "delete"]),
-                // Rows are locked before they are changed.
+                // `select … for update`, which locks rows, needs the right to change them.
                 _ if statement.keyword("for").is_some() => rights.extend(["select", "update"]),
                 _ => rights.extend(["select"]),
             }

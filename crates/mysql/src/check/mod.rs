@@ -24,8 +24,9 @@ use crate::file::Change;
 use crate::orders::{Columns, ShopDatabase};
 
 impl ShopDatabase {
-    /// Tests the file. `ids` names the orders that are closed; without any, due orders are chosen, or others that wait.
-    /// `gateways` are those that Overdue can query.
+    /// Tests the shop file. `ids` names the orders that are closed on trial, in transactions that are rolled back. If
+    /// `ids` is empty, waiting orders are chosen, due ones first. `gateways` names the gateways that this process can
+    /// query.
     pub async fn check(&self, ids: &[OrderId], gateways: &[String]) -> Result<Report, ShopError> {
         self.connections.call(async |connection| Check::new(self, connection).run(ids, gateways).await).await
     }
@@ -65,6 +66,7 @@ impl Check<'_> {
         if !self.report.trials.is_empty() {
             self.note_steps_without_rows();
         }
+        // The other orders are closed only to find faults, so their trials are removed from the report again.
         let trials_shown = self.report.trials.len();
         for (id, order) in others {
             if self.report.has_faults() {
@@ -76,7 +78,8 @@ impl Check<'_> {
         Ok(self.report)
     }
 
-    /// Notes the statements that have found nothing, so that nobody takes a wrong one for a tested one.
+    /// Adds a note for each statement that found no row in the trials. Such a statement is untested, and may be wrong
+    /// although the check reports no fault.
     fn note_steps_without_rows(&mut self) {
         for step in &self.file.close.steps {
             let advice = "correct it, or name an order that needs it: overdue shop check FILE ID";

@@ -1,4 +1,5 @@
-//! Examination of the newest orders, which shows a wrong time zone and wrong conditions.
+//! Part of `overdue shop check` that reads the newest orders. They reveal a wrong `time_zone`, wrong conditions in
+//! `waiting` and `paid`, a `minutes` that is no number, and gateways that are not configured.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -12,7 +13,7 @@ use crate::orders::{Columns, Schema, Snapshot, read};
 use crate::statement::{Query, quoted};
 use crate::value::Row;
 
-/// Names of the gateways that Overdue can query.
+/// Names of the gateways that Overdue supports.
 const GATEWAYS: [&str; 3] = ["wechat", "alipay", "http"];
 
 /// Number of orders that are examined.
@@ -35,11 +36,12 @@ impl Check<'_> {
         self.examine_times(&snapshot).await
     }
 
-    /// Reports the warnings of the server about a text that is no number, such as a quoted one from JSON.
+    /// Evaluates `minutes` for some orders, and reports the server's warnings as faults. The server only warns if it
+    /// has to convert a text that is no number, such as a number in quotes from a JSON column.
     async fn examine_minutes(&mut self) -> Result<(), ShopError> {
         let Orders { minutes, table, .. } = &self.file.orders;
         Query::new(&format!("select ({}\n) from {} limit 20", minutes.text, table.text)).rows(self.connection).await?;
-        // A prepared statement would forget the warnings of the one before.
+        // `show warnings` is sent as plain text, because preparing it would clear the warnings of the query above.
         let warnings = sqlx::raw_sql("show warnings").fetch_all(&mut *self.connection).await?;
         for warning in &warnings {
             let warning = Row::read(warning)?;
@@ -48,7 +50,7 @@ impl Check<'_> {
         Ok(())
     }
 
-    /// Notes how many orders wait, are paid, or have ended, so that wrong conditions catch the eye.
+    /// Notes how many orders wait, are paid, or have ended, so that the user notices a wrong `waiting` or `paid`.
     async fn describe_states(&mut self, columns: Columns, snapshot: &Snapshot) -> Result<(), ShopError> {
         let rows = snapshot.rows.iter().filter_map(|(id, row)| Some((id, row.as_ref().ok()?.status)));
         let statuses: HashMap<&OrderId, OrderStatus> = rows.collect();
@@ -75,7 +77,7 @@ impl Check<'_> {
         Ok(())
     }
 
-    /// Returns the column by which the shop distinguishes the states, and its values in each.
+    /// Returns, for each status, the name of the shop's status column and the values that these orders have in it.
     async fn state_values(
         &mut self,
         columns: Columns,
@@ -95,12 +97,13 @@ impl Check<'_> {
         Ok(found.into_iter().map(|(status, values)| (status, (column.to_owned(), values))).collect())
     }
 
-    /// Reports gateways that this process cannot query. Orders with a payment there would stay open.
-    fn examine_gateways(&mut self, snapshot: &Snapshot, queried: &[String]) {
+    /// Reports gateways of the newest orders that this process cannot query, because orders with a payment at such a
+    /// gateway would never close. `configured` names the gateways that it can query.
+    fn examine_gateways(&mut self, snapshot: &Snapshot, configured: &[String]) {
         let Some(trades) = &self.file.orders.trades else { return };
         let names: BTreeSet<&String> = snapshot.trades.iter().map(|(_, trade)| &trade.gateway).collect();
         let unqueried = &self.file.orders.unqueried_gateways;
-        for name in names.into_iter().filter(|name| !queried.contains(name) && !unqueried.contains(name)) {
+        for name in names.into_iter().filter(|name| !configured.contains(name) && !unqueried.contains(name)) {
             let (problem, cure) = match GATEWAYS.contains(&name.as_str()) {
                 true => {
                     ("which is not configured here", "configure it as for `overdue run` (docs/payments.md)".to_owned())
@@ -114,10 +117,11 @@ impl Check<'_> {
         }
     }
 
-    /// Compares the creation of the newest order with the database's time.
+    /// Compares the creation of the newest order with the database's time. An order from the future is a fault, because
+    /// the time zone is wrong. An old order is only a note, because the shop may have had no customers.
     async fn examine_times(&mut self, snapshot: &Snapshot) -> Result<(), ShopError> {
         let ages = snapshot.rows.values().flatten().map(|row| snapshot.now - row.created_at);
-        // Time zones differ from each other by up to 26 hours.
+        // Time zones differ by up to 26 hours, so a wrong zone cannot explain a greater age.
         let Some(age) = ages.filter(|age| age.abs() < Duration::hours(26)).min() else { return Ok(()) };
         let line = self.file.time_zone_line;
         if age < -Duration::minutes(2) {
@@ -150,8 +154,8 @@ fn hours(duration: Duration) -> String {
     format!("{} h {} min", duration.whole_hours(), duration.whole_minutes() % 60)
 }
 
-/// Returns the time zone in which it is this number of minutes later than in UTC, or a little less: the newest order
-/// may be some minutes old. Most offsets are whole hours.
+/// Returns the time zone, such as `+08:00`, for an estimated offset from UTC in minutes. The offset is rounded up to
+/// whole hours, because the estimate is too small by the age of the newest order.
 fn zone_name(minutes: i64) -> Option<String> {
     let hours = minutes.div_euclid(60) + i64::from(minutes.rem_euclid(60) > 0);
     let sign = if hours < 0 { '-' } else { '+' };

@@ -13,10 +13,10 @@ use crate::value::Row;
 /// Maximum number of orders that are closed on trial, unless their IDs are given.
 const TRIALS_MAX: usize = 20;
 
-/// Maximum number of these whose changes are reported.
+/// Maximum number of trial orders whose changed rows are reported.
 const SHOWN_MAX: usize = 3;
 
-/// Number of findings above which no further order is reported because it cannot be closed.
+/// Number of findings from which orders that cannot be closed are left out of the report, unless the user named them.
 const FINDINGS_MAX: usize = 10;
 
 /// Number of waiting orders among which due ones are sought.
@@ -26,7 +26,8 @@ const WAITING_MAX: usize = 500;
 pub(super) struct ChosenOrders {
     /// Orders whose changes are reported: the given ones, or due ones, or others that wait.
     pub(super) shown: Vec<(OrderId, ShopOrder)>,
-    /// Orders of which only a fault is reported. They may differ from those that are shown, such as by a coupon.
+    /// Further orders, whose trial is reported only if it fails. They may need statements that the shown orders do not,
+    /// for example to return a coupon.
     pub(super) others: Vec<(OrderId, ShopOrder)>,
 }
 
@@ -40,7 +41,7 @@ impl Check<'_> {
         for id in candidates {
             let loaded = found.remove(&id);
             let Some(mut order) = self.closable(&id, loaded, !ids.is_empty()) else { continue };
-            // Orders with a common trade are closed in one trial.
+            // Orders with a common trade have the same revision. They are closed in one trial, with their total amount.
             if seen.insert(order.revision.clone()) {
                 let group = ShopDatabase::group(&order.revision);
                 let amounts = group.iter().filter_map(|id| Some(snapshot.rows.get(id)?.as_ref().ok()?.amount.minor));
@@ -59,6 +60,7 @@ impl Check<'_> {
             chosen.sort_by_key(|(_, order)| (!is_due(order), order.created_at));
             chosen.truncate(TRIALS_MAX);
             let due = chosen.partition_point(|(_, order)| is_due(order));
+            // The first due orders are shown. If none is due, the first of the other waiting orders are shown.
             others = chosen.split_off(SHOWN_MAX.min(if due > 0 { due } else { chosen.len() }));
         }
         Ok(ChosenOrders { shown: chosen, others })
@@ -76,14 +78,15 @@ impl Check<'_> {
         }
     }
 
-    /// Returns the order if it can be closed. Otherwise the reason is reported, for some orders if they were not named.
+    /// Returns the order if it can be closed, and otherwise reports the reason as a fault. `is_named` is true if the
+    /// user gave its ID. Other orders are reported only if they are unusable or blocked, and only up to `FINDINGS_MAX`.
     fn closable(&mut self, id: &OrderId, loaded: Option<LoadedShopOrder>, is_named: bool) -> Option<ShopOrder> {
         let (problem, advice) = match loaded {
             Some(LoadedShopOrder::Order(order)) if order.status == OrderStatus::Pending => return Some(order),
             Some(LoadedShopOrder::Unusable(why) | LoadedShopOrder::Blocked(why)) => {
                 (format!("order {id} cannot be closed: {why}"), "correct the file or the order")
             }
-            // The order was paid since it was found.
+            // The check chose this order itself, and the order was paid or has ended since then.
             _ if !is_named => return None,
             Some(LoadedShopOrder::Order(order)) => {
                 let is_paid = order.status == OrderStatus::Paid;

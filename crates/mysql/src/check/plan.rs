@@ -1,4 +1,4 @@
-//! Part of `overdue shop check` that has the server explain the queries of the shop file, and reports those that read a
+//! Part of `overdue shop check` that runs `explain` for the queries of the shop file, and reports those that read a
 //! whole table.
 
 use order::OrderId;
@@ -10,7 +10,8 @@ use crate::statement::{FullRead, full_reads};
 use crate::value::Value;
 
 impl Check<'_> {
-    /// Notes the queries that read whole tables. They work, but each batch of due orders waits for them.
+    /// Reports the queries that read whole tables. For the query that locks orders, that is a fault, because it would
+    /// lock all of them. The others get a note: they work, but each batch of due orders waits for them.
     pub(super) async fn examine_queries(&mut self, columns: Columns, id: &OrderId) -> Result<(), ShopError> {
         let ids: Vec<Value> = columns.id(id).into_iter().collect();
         if let Ok(query) = self.file.lock.for_orders(&ids)

@@ -37,7 +37,7 @@ pub enum Severity {
 /// Orders that were closed, or recorded as paid, in a transaction that was rolled back.
 #[derive(Debug, Clone)]
 pub struct Trial {
-    /// IDs of the orders. Several have a common trade.
+    /// IDs of the orders. There are several if they share a trade, because such orders close together.
     pub ids: Vec<OrderId>,
     /// Order as it was loaded.
     pub order: ShopOrder,

@@ -13,9 +13,11 @@ impl Check<'_> {
     /// Prepares each statement, so that the server reports columns and tables that do not exist, and missing rights.
     pub(super) async fn examine_statements(&mut self) -> Result<(), ShopError> {
         let (file, orders) = (self.file, &self.file.orders);
-        let all = Statement::parse(&format!("select 1 from {}", orders.table.text), orders.table.line);
-        if let Ok(all) = all
-            && self.prepare("table", &all).await?.is_none()
+        // If the table of orders is wrong, all other statements would repeat that fault, so the examination ends here.
+        // It continues if only a right is missing, to collect all missing rights.
+        let table_query = Statement::parse(&format!("select 1 from {}", orders.table.text), orders.table.line);
+        if let Ok(table_query) = table_query
+            && self.prepare("table", &table_query).await?.is_none()
             && self.missing == Grants::default()
         {
             return Ok(());
@@ -83,7 +85,8 @@ impl Check<'_> {
         Ok(())
     }
 
-    /// Prepares a statement. Returns the names of its columns, or `None` if the server refuses the statement.
+    /// Prepares a statement, and returns the names of its columns. If the server refuses it, this notes the missing
+    /// rights or reports a fault, and returns `None`. `key` is the statement's key in the shop file, for the message.
     async fn prepare(&mut self, key: &str, statement: &Statement) -> Result<Option<Vec<String>>, ShopError> {
         let nulls = [Value::Null];
         let Ok(query) = statement.query(|_| Some(&nulls[..])) else { return Ok(None) };
@@ -103,6 +106,8 @@ impl Check<'_> {
         Ok(None)
     }
 
+    /// Reports each of `names` that is missing among the `columns` of a query. `columns` is `None` if the server has
+    /// refused the query, which is reported already.
     fn require(&mut self, query: &Statement, columns: &Option<Vec<String>>, names: &[&str]) {
         let Some(columns) = columns else { return };
         for name in names.iter().filter(|name| !columns.iter().any(|column| column == *name)) {

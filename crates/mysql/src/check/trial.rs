@@ -19,19 +19,20 @@ use crate::orders::{
 use crate::statement::{FullRead, Statement, full_reads};
 use crate::value::{Row, Value};
 
-/// Runs the statements of a trial. Those that would read a whole table are not run.
+/// Runs the statements of a trial. A statement that would read a whole table is reported instead, because it would lock
+/// all rows of that table in the live shop.
 struct TrialRunner<'a> {
     file: &'a ShopFile,
     report: &'a mut Report,
     lines_with_rows: &'a mut BTreeSet<usize>,
     rows: ChangedRows,
-    /// Texts of the statements that the server has planned, and whether they may run.
-    planned: HashMap<String, bool>,
+    /// Texts of the statements that were checked with `explain`, each with true if it reads no whole table.
+    may_run: HashMap<String, bool>,
 }
 
 impl Check<'_> {
     /// Closes an order in a transaction, records the rows that this changes, and rolls back. If the file has statements
-    /// for payments, the payment of an order is tried as well.
+    /// for payments, a made-up payment is tried in the same way, until that has succeeded for one order.
     pub(super) async fn try_close(
         &mut self,
         columns: Columns,
@@ -72,7 +73,7 @@ impl Check<'_> {
             return Ok(transaction.rollback().await?);
         }
         let mut runner =
-            TrialRunner { file, report, lines_with_rows, rows: Default::default(), planned: HashMap::new() };
+            TrialRunner { file, report, lines_with_rows, rows: Default::default(), may_run: HashMap::new() };
         let (schema, settling) = (Schema { file, columns }, Settling { settlement, payment, prefetched: None });
         let settled = apply(&mut transaction, schema, settling, &ids, &HeldRows::default(), &mut runner).await;
         let rows = runner.rows;
@@ -116,7 +117,7 @@ impl ChangeRunner for TrialRunner<'_> {
         let (statement, line) = (&change.statement, change.statement.line);
         let place = self.file.place(line);
         let query = change.query(values, &place)?;
-        if !self.planned.contains_key(&statement.text) {
+        if !self.may_run.contains_key(&statement.text) {
             let reads = full_reads(connection, statement, &query).await?;
             for FullRead { table, rows } in &reads {
                 let problem =
@@ -124,9 +125,9 @@ impl ChangeRunner for TrialRunner<'_> {
                 let advice = "return the primary keys of these rows in `rows`, and change the rows by primary key";
                 self.report.fault(Some(line), problem, advice);
             }
-            self.planned.insert(statement.text.clone(), reads.is_empty());
+            self.may_run.insert(statement.text.clone(), reads.is_empty());
         }
-        if !self.planned[&statement.text] {
+        if !self.may_run[&statement.text] {
             return Ok(None);
         }
         self.rows.note_before(connection, statement, values).await?;

@@ -1,4 +1,5 @@
-//! Meaning of the server's errors for the orders of a call.
+//! Errors of calls to the shop's database. The server's error codes are sorted into kinds (`ShopFault`), by which
+//! `orders/close.rs` decides whether to retry a transaction, to divide its orders, or to give up.
 
 use order::OrderId;
 use sqlx::mysql::MySqlDatabaseError;
@@ -39,8 +40,10 @@ pub(crate) type HeldRow = (usize, Vec<String>);
 pub(crate) struct Blame {
     /// Orders at fault. The others of the transaction may succeed without them.
     pub(crate) orders: Vec<OrderId>,
+    /// Row that another transaction had locked, if that is the cause.
     pub(crate) held_row: Option<HeldRow>,
-    /// True if the transaction begins again at once: it was not allowed to wait for that row, or a bulk update failed.
+    /// True if the close should repeat its transaction at once: either a row was locked and the statement was not
+    /// allowed to wait for it, or an update of many rows failed and must be repeated row by row.
     pub(crate) is_conflict: bool,
     /// True if the connection failed during the commit, so that the transaction may have taken effect.
     pub(crate) is_uncertain: bool,
@@ -51,12 +54,12 @@ impl ShopError {
         Self { fault, code: None, text, blame: Blame::default() }
     }
 
-    /// Returns the error with a text before it that names its cause.
+    /// Returns the error with `context`, such as a file and line, before its text.
     pub(crate) fn within(self, context: &str) -> Self {
         Self { text: format!("{context}: {}", self.text), ..self }
     }
 
-    /// Returns the failure of a commit.
+    /// Returns the failure of a commit. Without an error code, the server has not responded, so it may have committed.
     pub(crate) fn of_commit(error: sqlx::Error) -> Self {
         let error = Self::from(error);
         Self { blame: Blame { is_uncertain: error.code.is_none(), ..Blame::default() }, ..error }
@@ -100,7 +103,7 @@ impl From<sqlx::Error> for ShopError {
                 _ => ShopFault::Unreachable,
             };
             let text = match &error {
-                // The driver would need another library for such a login, which encrypts the password itself.
+                // Without TLS, such a login must encrypt the password with RSA, and sqlx is built without that feature.
                 sqlx::Error::Configuration(_) => {
                     "this login needs TLS: turn it on in the server, and remove sslmode=disable from the URL".to_owned()
                 }

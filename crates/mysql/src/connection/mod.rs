@@ -21,7 +21,7 @@ pub(crate) use self::session::Server;
 use self::session::Session;
 pub use self::url::ShopUrl;
 
-/// Function that returns the URL again, because its file may have changed.
+/// Function that reads the URL again after a refused login, because the password in its file may have changed.
 pub type ReadUrl = Arc<dyn Fn() -> Option<ShopUrl> + Send + Sync>;
 
 /// Pool of connections with the shop's time zone. It connects when it is first used. Clones share the connections.
@@ -37,24 +37,25 @@ struct Connector {
     url: Reloadable<ShopUrl>,
     read_again: Option<ReadUrl>,
     session: Session,
-    /// True if the last server was a MariaDB.
+    /// True if the newest connection leads to MariaDB, and false for MySQL.
     is_mariadb: AtomicBool,
 }
 
 /// Maximum number of connections per process. More would not be faster, because customers change the same stock.
 const CONNECTIONS_MAX: usize = 4;
 
-/// Maximum number of prepared statements per connection. Each statement above it would cost 40 ms, while rows are
-/// locked: the driver sends two packets for it, and TCP holds the second one back.
+/// Size of the cache of prepared statements per connection. It is large because replacing a statement in a full cache
+/// costs 40 ms, while rows are locked: the driver sends two packets, and TCP holds the second one back.
 const STATEMENTS_MAX: usize = 500;
 
 /// Time limit for opening a connection.
 const CONNECT_MAX: Duration = Duration::from_secs(5);
 
-/// Time limit for a whole call. Servers limit single statements as well, MySQL only queries.
+/// Time limit for a whole call. `session.rs` also limits single statements, but MySQL applies that only to `select`.
 const CALL_MAX: Duration = Duration::from_mins(1);
 
-/// Time after which an unused connection is closed. The server would close it a little later, and log that.
+/// Time after which an unused connection is closed. It is below the `wait_timeout` in `session.rs`, after which the
+/// server would close the connection and log a warning.
 const IDLE_MAX: Duration = Duration::from_secs(15);
 
 impl Connections {
@@ -70,13 +71,13 @@ impl Connections {
         Self { pool: pool.expect("a pool with a runtime is valid"), has_closer: Arc::default() }
     }
 
-    /// Returns true if the server is a MariaDB, as soon as there is a connection.
+    /// Returns true if the server is a MariaDB. Before the first connection, this returns false.
     pub(crate) fn is_mariadb(&self) -> bool {
         self.pool.manager().is_mariadb.load(Ordering::Relaxed)
     }
 
-    /// Does something with a connection. The connection returns to the pool only if that succeeds: otherwise it is
-    /// closed, which rolls back what it has begun.
+    /// Runs `work` with a connection of the pool. The connection returns to the pool only if `work` succeeds. Otherwise
+    /// it is closed, which rolls back any open transaction.
     pub(crate) async fn call<T>(
         &self,
         work: impl AsyncFnOnce(&mut MySqlConnection) -> Result<T, ShopError>,
@@ -93,12 +94,14 @@ impl Connections {
             Err(ShopError { blame, ..ShopError::new(ShopFault::Unreachable, text) })
         });
         if result.is_ok() {
+            // Taking the connection out of `Borrowed` before it is dropped returns it to the pool.
             drop(borrowed.0.take());
             self.close_idle_later();
         }
         result
     }
 
+    /// Starts a task that closes idle connections until the pool is empty, unless that task is running already.
     fn close_idle_later(&self) {
         if self.has_closer.swap(true, Ordering::Relaxed) {
             return;
@@ -135,7 +138,7 @@ impl Connector {
     async fn open(&self, url: Arc<ShopUrl>) -> Result<MySqlConnection, ShopError> {
         let connecting = async {
             let options = url.options.clone().timezone(None).pipes_as_concat(false).no_engine_substitution(false);
-            // A statement that waits for a customer's row is reported with the orders that need the row.
+            // The driver's log of slow statements is off, because a wait for a locked row is reported with its orders.
             let options = options.statement_cache_capacity(STATEMENTS_MAX).disable_statement_logging();
             let mut connection = options.connect().await?;
             let server = self.session.set_up(&mut connection).await?;

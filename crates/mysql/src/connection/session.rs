@@ -52,9 +52,11 @@ impl Server {
 
 impl Session {
     /// Prepares a new connection, so that the statements of a file mean the same on every server, whatever its defaults
-    /// are. In strict mode, a value that does not fit its column is an error; otherwise the server would store another
-    /// one. The largest `sql_select_limit` turns that limit off. `wait_timeout` is short, because a process that
-    /// vanishes during a close keeps its locks until then.
+    /// are.
+    ///
+    /// In strict mode, a value that does not fit its column is an error; otherwise the server would silently cut it.
+    /// `sql_select_limit` gets its largest value, so that no result loses rows. `wait_timeout` is short, because the
+    /// locks of a process that vanishes during a close remain until the server ends its idle connection.
     pub(super) async fn set_up(&self, connection: &mut MySqlConnection) -> Result<Server, sqlx::Error> {
         Query::new("set sql_mode = 'STRICT_TRANS_TABLES', sql_select_limit = 18446744073709551615")
             .execute(connection)

@@ -19,6 +19,7 @@ pub struct ShopUrl {
 /// Advice for URLs that cannot be read, most often because of their password.
 const ENCODING: &str = "in a password, write @ as %40, : as %3A, / as %2F, # as %23 and % as %25";
 
+/// Parameters after the `?` of a URL: `sslmode`, `sslrootcert`, `sslcert`, `sslkey` and `socket`, in this order.
 #[derive(Default)]
 struct Parameters {
     mode: Option<String>,
@@ -104,7 +105,7 @@ impl Parameters {
                 "sslcert" | "ssl-cert" => parameters.certificate = Some(value.into()),
                 "sslkey" | "ssl-key" => parameters.key = Some(value.into()),
                 "socket" => parameters.socket = Some(value.into()),
-                // The connection always uses this one.
+                // Connections always use utf8mb4, so this parameter is accepted and changes nothing.
                 "charset" if value.eq_ignore_ascii_case("utf8mb4") => {}
                 name => {
                     return Err(format!(
@@ -116,7 +117,8 @@ impl Parameters {
         Ok(parameters)
     }
 
-    /// Adds the TLS settings, which mean what they mean for PostgreSQL.
+    /// Adds the TLS settings, with the meaning that they have in a PostgreSQL URL: `require` verifies the certificate
+    /// only if `sslrootcert` is given, and `sslrootcert=system` selects the system's certificate authorities.
     fn add_tls(self, options: MySqlConnectOptions) -> Result<MySqlConnectOptions, String> {
         let is_system = self.root.as_deref() == Some("system");
         let mode = match self.mode.as_deref() {

@@ -26,7 +26,8 @@ pub(super) fn check_query(query: &Statement) -> Result<(), String> {
     Ok(())
 }
 
-/// Checks a statement that changes rows. Others could end the transaction, so that half a close is committed.
+/// Checks a statement that changes rows. Only four verbs are allowed, because others, such as `alter` or `call`, could
+/// end the transaction, so that half a close is committed.
 pub(super) fn check_change(change: &Statement) -> Result<(), String> {
     match change.verb().as_str() {
         "update" | "insert" | "delete" | "replace" => {}

@@ -80,7 +80,7 @@ impl fmt::Display for NumberOrText {
     }
 }
 
-/// List of statements.
+/// List of statements. It is deserialized by hand, so that a single string gets the advice to add brackets.
 #[derive(Default)]
 pub(super) struct Statements(pub(super) Vec<Spanned<String>>);
 

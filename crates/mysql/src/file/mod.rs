@@ -26,7 +26,7 @@ use crate::statement::{ORDERS, Statement, is_word, quoted};
 pub struct ShopFile {
     /// Path of the file, for messages.
     pub(crate) name: String,
-    /// URL of the database, unless a setting has it.
+    /// URL of the database, if the file has one. `OVERDUE_SHOP_DATABASE_URL` takes precedence.
     pub(crate) url: Option<SecretString>,
     /// Time zone in which the shop writes its times. `None` means that of the server.
     pub(crate) time_zone: Option<String>,
@@ -35,10 +35,10 @@ pub struct ShopFile {
     /// Advice on how to turn off the shop's own timeout.
     pub(crate) own_timeout: Option<String>,
     pub(crate) orders: Orders,
-    /// Statement that locks some orders.
+    /// `select … for update` that locks the orders in `:orders`. It is built from `table` and `id`.
     pub(crate) lock: Statement,
     pub(crate) close: Settlement,
-    /// Record of payments that the shop has missed.
+    /// Way to record a payment that a gateway has received and the shop has missed.
     pub(crate) payment: PaymentRecord,
 }
 
@@ -66,6 +66,7 @@ impl ShopFile {
         if orders.currency.get_ref() == "RMB" {
             return Err(source.mistake(orders.currency.span().start, "the code of the renminbi is CNY"));
         }
+        // A code such as `CNY` becomes an SQL string. Any other text is SQL already, such as the name of a column.
         let currency = match is_currency(orders.currency.get_ref()) {
             true => Spanned::new(orders.currency.span(), format!("'{}'", orders.currency.get_ref())),
             false => orders.currency,
@@ -88,8 +89,8 @@ impl ShopFile {
             unqueried_gateways: orders.unqueried_gateways,
         };
         let (id, table, close) = (&orders.id, &orders.table.text, document.close);
-        // The locking query reads no other table: with REPEATABLE READ, that would fix the state that later queries see
-        // to the time before the lock.
+        // The locking query leaves out `waiting`, which may read other tables. With REPEATABLE READ, such a read would
+        // take the transaction's snapshot before the lock is granted, and later queries would see outdated rows.
         let lock = format!("select {0}\n from {table}\n where {0}\n in (:{ORDERS}) order by {0}\n for update", id.text);
         let lock = Statement::parse(&lock, id.line).map_err(|mistake| source.mistake(0, &mistake))?;
         Ok(Self {

@@ -2,7 +2,8 @@
 
 use crate::statement::Statement;
 
-/// Table of orders. The statements are expressions over its columns.
+/// Section `[orders]` of a shop file. `table` names the table of orders, `trades` is a whole query, and the other
+/// statements are SQL expressions over the columns of the table.
 #[derive(Debug, Clone)]
 pub(crate) struct Orders {
     pub(crate) table: Statement,
@@ -19,14 +20,15 @@ pub(crate) struct Orders {
     pub(crate) currency: Statement,
     /// Query for the trades at payment gateways.
     pub(crate) trades: Option<Statement>,
-    /// Gateways about whose payments the shop's tables alone decide.
+    /// Gateways that Overdue does not query. For their trades, only the shop's tables show whether an order is paid.
     pub(crate) unqueried_gateways: Vec<String>,
 }
 
-/// Changes that belong to a close, beside that of the order itself.
+/// Step of a close or a payment: changes of rows other than the order's own, such as returning its stock.
 #[derive(Debug, Clone)]
 pub(crate) struct Step {
-    /// Query for the rows with the values of the parameters. `None` stands for a row per order.
+    /// Query, such as for the order's items, whose columns are the parameters of `changes`. With `None`, the changes
+    /// run once per order, with `:order_id`.
     pub(crate) rows: Option<Statement>,
     pub(crate) changes: Vec<Change>,
 }
@@ -35,7 +37,7 @@ pub(crate) struct Step {
 #[derive(Debug, Clone)]
 pub(crate) struct Change {
     pub(crate) statement: Statement,
-    /// True if the order stays open unless the statement matches a row.
+    /// True for `must_change`: if the statement matches no row, the transaction fails and the order stays open.
     pub(crate) must_match: bool,
 }
 

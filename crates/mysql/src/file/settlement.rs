@@ -16,9 +16,10 @@ pub(crate) struct Settlement {
     pub(crate) set: Change,
     /// Further changes.
     pub(crate) steps: Vec<Step>,
-    /// Query for those of the orders that are not as they should be afterwards.
+    /// Query that runs after the changes and must return no order. It finds orders that still meet `waiting` or `paid`
+    /// after a close, or that do not meet `paid` after a payment.
     pub(crate) unsettled: Statement,
-    /// Mistake of orders that `unsettled` returns.
+    /// Part of the error message for an order that `unsettled` returns, such as "does not meet `paid` …".
     pub(crate) mistake: &'static str,
 }
 
@@ -52,7 +53,9 @@ impl Settlement {
         Self::compose(source, orders, (set, &assignments), steps, (&unsettled, mistake))
     }
 
-    /// `unsettled` has the condition of orders that are not as they should be, and what is wrong with them.
+    /// Builds the whole statements. `set` is the key as written in the file, whose position errors name, and
+    /// `assignments` is its parsed SQL. `unsettled` is the condition for the query of that name, and `mistake` the
+    /// error text for orders that meet it.
     fn compose(
         source: &Source<'_>,
         orders: &Orders,
@@ -66,12 +69,12 @@ impl Settlement {
             statement.map_err(|mistake| source.mistake(set.span().start, &mistake))
         };
         // Expressions may end with a comment, so a line end follows each.
-        let those = format!("{id}\n in (:{ORDERS})");
-        let change = parse(format!("update {table}\n set {}\n where {those} and ({waiting}\n)", assignments.text))?;
+        let in_orders = format!("{id}\n in (:{ORDERS})");
+        let change = parse(format!("update {table}\n set {}\n where {in_orders} and ({waiting}\n)", assignments.text))?;
         Ok(Self {
             set: Change { statement: change, must_match: false },
             steps: source.steps(steps)?,
-            unsettled: parse(format!("select {id}\n from {table}\n where {those} and {unsettled}"))?,
+            unsettled: parse(format!("select {id}\n from {table}\n where {in_orders} and {unsettled}"))?,
             mistake,
         })
     }

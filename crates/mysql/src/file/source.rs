@@ -5,8 +5,8 @@ use super::document::StepTable;
 use super::parts::{BadShopFile, Change, Step};
 use crate::statement::Statement;
 
-/// Text of a shop file. It parses the SQL of single keys, and names file and line in each mistake. Positions are in
-/// bytes.
+/// Path (`name`) and text of a shop file. Its methods parse the SQL of single keys, and put file and line into each
+/// error. Positions are byte offsets in `text`.
 pub(super) struct Source<'a> {
     pub(super) name: &'a str,
     pub(super) text: &'a str,

@@ -64,9 +64,11 @@ pub(crate) struct Settling<'a> {
     pub(crate) prefetched: Option<&'a PrefetchedRows>,
 }
 
-/// Settles these orders, which the transaction has locked. The rows to change are read before the first change: some
-/// queries take long, and customers wait for the rows that are changed. Then the orders are changed, and each statement
-/// runs for all rows before the next statement, because customers lock products after all of their SKUs, too.
+/// Settles these orders, which the transaction has locked.
+///
+/// The `rows` queries of all steps run before the first change, because they may be slow, and customers wait for every
+/// changed row until the commit. Then `set` changes the orders. Each change of a step then runs for all rows before the
+/// next change begins. That locks all SKUs before any product, as a customer's checkout does, and so avoids deadlocks.
 pub(crate) async fn apply(
     connection: &mut MySqlConnection,
     Schema { file, columns }: Schema<'_>,
@@ -110,10 +112,12 @@ pub(crate) async fn apply(
             })?;
         }
     }
+    // A trial has skipped `set`, so the orders are unchanged and there is nothing to verify.
     if matched.is_none() {
         return Ok(());
     }
-    // An order that waits after its close would close again and again, and one that is paid would be delivered.
+    // The result of `set` is verified: an order that still meets `waiting` would be closed again and again, and a
+    // closed order that meets `paid` would be shipped.
     let unsettled = rows_of(connection, &settlement.unsettled, &padded, &place).await?;
     let Some(row) = unsettled.first() else { return Ok(()) };
     let text = format!(
@@ -124,8 +128,8 @@ pub(crate) async fn apply(
     Err(ShopError::new(ShopFault::Refused, text))
 }
 
-/// Fails unless each order was changed. `waiting` may read other tables, in which an order can be paid although its own
-/// row is locked.
+/// Fails unless `set` has matched exactly one row per order. It may match fewer although the orders are locked, because
+/// `waiting` may read other tables, in which a payment can arrive meanwhile.
 fn check_all_matched(place: &str, matched: Option<u64>, orders: usize) -> Result<(), ShopError> {
     let orders = u64::try_from(orders).unwrap_or(u64::MAX);
     match matched {

@@ -1,5 +1,5 @@
-//! One statement for all rows that get the same change. The server needs a fifth of the time of single statements, and
-//! customers wait that much less for their SKUs.
+//! Combines the updates of a step that differ only in their key into one statement, `… where id in (…)`. The server
+//! needs a fifth of the time of single statements, so the SKUs that customers wait for are locked more briefly.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -11,8 +11,8 @@ use crate::file::{Change, Step};
 use crate::statement::{KeyedUpdate, Query};
 use crate::value::{Row, Value};
 
-/// Changes of a close that choose their row by an integer primary key, by their text. Each key then matches one row at
-/// most, so the number of matched rows shows whether one is missing.
+/// Changes of a close that can be combined, by the text of their statement. Each chooses its row by an integer primary
+/// key. A key then matches one row at most, so the number of matched rows shows whether a row is missing.
 #[derive(Debug)]
 pub(super) struct BulkUpdates(HashMap<String, KeyedUpdate>);
 
@@ -26,7 +26,7 @@ pub(super) struct BulkUpdate {
 const KEYS_MAX: usize = 128;
 
 impl BulkUpdates {
-    /// Finds such changes among these steps.
+    /// Finds the changes of these steps that can be combined.
     pub(super) async fn read(connection: &mut MySqlConnection, steps: &[Step]) -> Result<Self, ShopError> {
         let mut updates = HashMap::new();
         for change in steps.iter().flat_map(|step| &step.changes) {
@@ -39,16 +39,18 @@ impl BulkUpdates {
         Ok(Self(updates))
     }
 
-    /// Returns statements with the effect that the change has for each of these rows, or `None` if there are not fewer
-    /// of them than rows. A key that comes twice is changed twice, in the order of its rows.
+    /// Returns combined statements that have the same effect as running `change` for each of `rows`. Returns `None` if
+    /// the change cannot be combined, or if that would save no statement.
     pub(super) fn of(&self, change: &Change, rows: &[&Row]) -> Option<Vec<BulkUpdate>> {
         let update = self.0.get(&change.statement.text)?;
+        // `in (…)` changes a row only once, even if its key is listed twice. So the first use of each key belongs to
+        // round 0, the second to round 1, and so on. Rows share a statement if round and other parameters are equal.
         let mut rounds: HashMap<i64, usize> = HashMap::new();
         let mut groups = BTreeMap::new();
         for &row in rows {
             let values = Values { orders: &[], row: Some(row) };
             let &[Value::Int(key)] = values.get(&update.parameter)? else { return None };
-            // Single statements report a null.
+            // A null ends the combining, so that `Change::query` reports it for the single row.
             let literal = |name| values.get(name)?.first().filter(|value| **value != Value::Null).map(Value::literal);
             let others: Vec<String> = update.other_parameters().map(literal).collect::<Option<_>>()?;
             let round = *rounds.entry(key).and_modify(|round| *round += 1).or_default();

@@ -43,12 +43,14 @@ pub enum CloseResult {
 const BUSY_RETRIES: u32 = 3;
 const BUSY_PAUSE: Duration = Duration::from_millis(20);
 
-/// Number of times that a transaction begins again because a customer holds one of its rows. Then it closes fewer
-/// orders, and with a single one it waits for each row: two SKUs that everyone buys are never free at the same time.
+/// Number of times that a transaction begins again because a customer holds one of its rows. After that, its orders are
+/// divided, and a single group waits for each row in turn. Without that waiting, an order with two SKUs that everyone
+/// buys might never find both free at the same time.
 const CONFLICTS_MAX: u32 = 5;
 
-/// Time after which orders that failed together are no longer tried apart. They are tried again later.
-const APART_MAX: Duration = Duration::from_secs(10);
+/// Time after the start of `close` from which a failed part is not divided further. Its orders count as `Locked`, so
+/// that the caller retries them later.
+const DIVIDING_MAX: Duration = Duration::from_secs(10);
 
 /// Number of failures after which a call ends if no order was closed.
 const FAILURES_MAX: usize = 4;
@@ -73,42 +75,45 @@ impl ShopDatabase {
         orders: &[(OrderId, String)],
     ) -> Result<(OffsetDateTime, HashMap<OrderId, CloseResult>), ShopError> {
         let begun = Instant::now();
-        let mut time = (OffsetDateTime::now_utc(), begun);
-        let mut open: VecDeque<Part<'_>> = parts(orders).into();
+        // The last time that the database has reported, and the instant of that report.
+        let mut clock = (OffsetDateTime::now_utc(), begun);
+        let mut untried: VecDeque<Part<'_>> = parts(orders).into();
         let (mut results, mut failed, mut has_success) = (HashMap::new(), Vec::new(), false);
         let mut prefetch = Prefetch::new(self, self.rows_ahead.get().await);
-        while let Some(part) = open.pop_front() {
-            let rows = prefetch.rows(&ids_of(&part), || ids_of(open.iter().flatten())).await;
+        while let Some(part) = untried.pop_front() {
+            let rows = prefetch.rows(&ids_of(&part), || ids_of(untried.iter().flatten())).await;
             let error = match self.close_part(&part, rows, &mut results).await {
                 Ok(at) => {
-                    time = at;
+                    clock = at;
                     if !has_success && results.values().any(|result| *result == CloseResult::Closed) {
                         has_success = true;
-                        // The database may have been at fault for the earlier failures.
-                        open.extend(failed.drain(..).map(|(part, _)| part));
+                        // The earlier failures are retried, because the database may have caused them and works now.
+                        untried.extend(failed.drain(..).map(|(part, _)| part));
                     }
                     continue;
                 }
                 Err(error) => error,
             };
+            // The database is unreachable or misconfigured, so the call ends. Orders that were certainly left alone
+            // count as `Changed`, which makes the caller load them again.
             if !error.is_about_orders() {
                 if results.is_empty() && !error.blame.is_uncertain {
                     return Err(error);
                 }
                 let result = if error.blame.is_uncertain { CloseResult::Unknown } else { CloseResult::Changed };
                 add_result(&part, &result, &mut results);
-                open.drain(..).for_each(|part| add_result(&part, &CloseResult::Changed, &mut results));
+                untried.drain(..).for_each(|part| add_result(&part, &CloseResult::Changed, &mut results));
                 break;
             }
             if let Some(row) = error.blame.held_row.clone() {
                 self.held_rows.add(row, Instant::now());
             }
-            let (at_fault, others) = part_at_fault(part, &error, begun.elapsed() < APART_MAX);
-            others.into_iter().rev().filter(|part| !part.is_empty()).for_each(|part| open.push_front(part));
+            let (at_fault, others) = part_at_fault(part, &error, begun.elapsed() < DIVIDING_MAX);
+            others.into_iter().rev().filter(|part| !part.is_empty()).for_each(|part| untried.push_front(part));
             failed.extend((!at_fault.is_empty()).then_some((at_fault, error)));
-            // The file or the database may be at fault, unless others succeed.
+            // As long as no order has closed, the file or the database may be at fault, so no order is blamed.
             if !has_success
-                && (open.is_empty() || failed.len() >= FAILURES_MAX)
+                && (untried.is_empty() || failed.len() >= FAILURES_MAX)
                 && let Some((_, error)) = failed.pop()
             {
                 return Err(error);
@@ -121,10 +126,11 @@ impl ShopDatabase {
             };
             add_result(&part, &result, &mut results);
         }
-        Ok((time.0 + time.1.elapsed(), results))
+        Ok((clock.0 + clock.1.elapsed(), results))
     }
 
-    /// Closes the orders of one transaction, and adds their results. Returns the time of the database at an instant.
+    /// Closes the orders of one transaction, and adds their results. Returns the time of the database, and the instant
+    /// at which it was read.
     async fn close_part(
         &self,
         part: &Part<'_>,
@@ -145,6 +151,7 @@ impl ShopDatabase {
                 };
                 let steps = &self.file.close.steps;
                 let bulk_updates = self.bulk_updates.get_or_try_init(|| BulkUpdates::read(connection, steps)).await?;
+                // After a conflict, each row gets its own statement, so that a failure shows which row is at fault.
                 let bulk_updates = (conflicts == 0).then_some(bulk_updates);
                 let runner = Runner { file: &self.file, locking, bulk_updates };
                 let has_turn = self.turns.next_shared(connection).await;
@@ -154,7 +161,8 @@ impl ShopDatabase {
                         transaction.commit().await.map_err(ShopError::of_commit)?;
                         Ok(closed)
                     }
-                    // The connection stays usable, and the rows are free at once.
+                    // A conflict is rolled back here and not returned as an error, for which `call` would close the
+                    // connection. That also frees the locked rows at once.
                     Err(error) if error.blame.is_conflict => {
                         transaction.rollback().await?;
                         Err(error)
@@ -174,6 +182,7 @@ impl ShopDatabase {
                     conflicts += 1;
                     self.turns.note_conflict();
                     if conflicts == CONFLICTS_MAX && part.len() > 1 {
+                        // An error that blames no order makes `close` divide the part into halves.
                         return Err(ShopError { blame: Blame::default(), ..conflict });
                     }
                     awaited = conflict.blame.held_row;
@@ -192,8 +201,8 @@ impl ShopDatabase {
         Ok(time)
     }
 
-    /// Locks the orders of a transaction, and closes those that have not changed. Returns them, and the time of the
-    /// database at an instant.
+    /// Locks the orders of a transaction, and closes those that have not changed. Returns the time of the database with
+    /// the instant at which it was read, and the closed orders.
     async fn close_locked(
         &self,
         transaction: &mut MySqlConnection,
@@ -224,8 +233,8 @@ fn add_result(part: &Part<'_>, result: &CloseResult, results: &mut HashMap<Order
     results.extend(part.iter().flat_map(|(_, ids)| ids).map(|id| (id.clone(), result.clone())));
 }
 
-/// Separates the orders at fault from the others of a transaction, which are tried again. If nobody knows which are at
-/// fault, both halves are tried again while there is time.
+/// Returns the groups of a failed part that are at fault, and the parts to try again. If the error blames no order,
+/// both halves are tried again; a single group, or any part once `has_time` is false, is at fault as a whole.
 fn part_at_fault<'a>(mut part: Part<'a>, error: &ShopError, has_time: bool) -> (Part<'a>, Vec<Part<'a>>) {
     let blamed = &error.blame.orders;
     if blamed.is_empty() {

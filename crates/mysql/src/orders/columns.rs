@@ -45,7 +45,7 @@ impl Columns {
         let kind = |position: usize| prepared.columns()[position].type_info().name().to_owned();
         let (id, created) = (kind(0), kind(1));
         let has_numeric_ids = id.contains("INT") || id == "BOOLEAN";
-        // The driver takes texts with a binary collation for bytes.
+        // The driver reports a text column with a binary collation as binary, so its character set has to decide.
         let is_text = match id.contains("BINARY") {
             true => {
                 let charset = format!("select charset({}\n) from {} limit 1", orders.id.text, orders.table.text);
@@ -72,12 +72,12 @@ impl Columns {
         let created = &created.text;
         match self.created {
             Created::Number => created.clone(),
-            // `unix_timestamp` returns nothing after 2038 on many servers. `convert_tz` then leaves the time as it is, which
-            // is wrong by some hours.
+            // `convert_tz` is used because `unix_timestamp` returns nothing after 2038 on many servers. For such a
+            // date, `convert_tz` returns the time unconverted, which is wrong by only some hours.
             Created::Datetime => {
                 format!("cast(convert_tz({created}\n, @@session.time_zone, '+00:00') as datetime(6))")
             }
-            // The session's time would be ambiguous in the hour in which clocks are put back.
+            // Milliseconds since 1970 are read, because a local time is ambiguous when clocks are put back.
             Created::Timestamp => format!("cast(ceil(unix_timestamp({created}\n) * 1000) as signed)"),
         }
     }
@@ -105,8 +105,8 @@ impl Columns {
         padded(ids.into_iter().filter_map(|id| self.id(id)).collect())
     }
 
-    /// Returns the value of an ID in its column, or `None` if no row can have it. As a text, `842317abc` would find the
-    /// row 842317.
+    /// Returns an ID as a value of the column's type, or `None` if no row can have it. For a numeric column, the ID
+    /// must be a plain number, because the server would convert the text `842317abc` and find the row 842317.
     pub(crate) fn id(self, id: &OrderId) -> Option<Value> {
         if !self.has_numeric_ids {
             return Some(Value::Text(id.as_str().to_owned()));
@@ -119,7 +119,8 @@ impl Columns {
     }
 }
 
-/// Repeats the last value, so that lists have few lengths. The server keeps a prepared statement for each.
+/// Repeats the last value until the length of the list is a power of two. Each length of `in (…)` needs its own
+/// prepared statement, so this keeps their number small.
 pub(crate) fn padded(mut values: Vec<Value>) -> Vec<Value> {
     if let Some(last) = values.last().cloned() {
         values.resize(values.len().next_power_of_two(), last);

@@ -22,6 +22,7 @@ use crate::file::{BadShopFile, PaymentRecord, ShopFile};
 pub struct ShopDatabase {
     pub(crate) file: ShopFile,
     address: String,
+    /// Name of the database in the URL.
     database: String,
     pub(crate) connections: Connections,
     columns: OnceCell<Columns>,
@@ -40,7 +41,8 @@ pub(super) const TRANSACTION_ORDERS_MAX: usize = 32;
 const LOCK_WAIT_S: u32 = 1;
 
 impl ShopDatabase {
-    /// Returns the orders that the file describes. `url` replaces the URL in the file. Nothing is connected yet.
+    /// Returns the database that the file describes, without connecting yet. `url` replaces the URL in the file.
+    /// `read_again` supplies a new URL after a refused login.
     pub fn new(file: ShopFile, url: Option<ShopUrl>, read_again: Option<ReadUrl>) -> Result<Self, BadShopFile> {
         let url = file.url_or(url)?;
         let time_zone = file.time_zone.as_deref();
@@ -84,7 +86,7 @@ impl ShopDatabase {
         self.file.orders.trades.is_some()
     }
 
-    /// Returns the gateways about whose payments the shop's tables alone decide.
+    /// Returns the gateways that Overdue does not query, because the file leaves their payments to the shop's tables.
     #[must_use]
     pub fn unqueried_gateways(&self) -> &[String] {
         &self.file.orders.unqueried_gateways
@@ -129,7 +131,8 @@ impl ShopDatabase {
         Ok(Schema { file: &self.file, columns })
     }
 
-    /// Reads in a transaction. Outside of one, a proxy may query a replica, which does not have the newest orders yet.
+    /// Runs `read` in a transaction, so that a database proxy sends it to the primary server. Other queries may go to a
+    /// replica, which does not have the newest orders yet.
     pub(crate) async fn read_at_primary<T>(
         &self,
         read: impl AsyncFnOnce(&mut MySqlConnection, Schema<'_>) -> Result<T, ShopError>,

@@ -1,5 +1,5 @@
-//! Orders with a common trade, as in a checkout with several sellers. They close together or not at all, because
-//! closing the trade takes the payment from each of them.
+//! Groups: orders with a common trade, as in a checkout with several sellers. They close together or not at all,
+//! because none of them can be paid once the trade is closed.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -9,11 +9,13 @@ use serde::{Deserialize, Serialize};
 use super::load::{OrderRow, Snapshot};
 use super::shop_order::{LoadedShopOrder, ShopOrder, ShopTrade};
 
-/// Everything by which a close is decided. Its JSON is the revision of its orders.
+/// All facts on which the close of a group depends. Its JSON is the revision of each order in the group: `close.rs`
+/// computes it again after locking the orders, and closes them only if it is unchanged.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Group {
     /// ID, deadline and amount of each order that waits.
     orders: Vec<(String, String, i64)>,
+    /// Trades of the group, each with the ID of its order.
     trades: Vec<(String, ShopTrade)>,
 }
 
@@ -38,7 +40,8 @@ impl Index<'_> {
 }
 
 impl Snapshot {
-    /// Returns the orders with everything that follows from their trades.
+    /// Returns the orders, each with the revision of its group. Waiting orders get the latest deadline of the group,
+    /// and are blocked if another order of the group is paid or has an invalid row.
     pub(crate) fn orders(&self) -> HashMap<OrderId, LoadedShopOrder> {
         let mut index = Index { trades: HashMap::new(), orders: HashMap::new() };
         for (id, trade) in &self.trades {
@@ -117,7 +120,7 @@ mod tests {
         OrderId::new(text).unwrap()
     }
 
-    /// Returns orders by their status and the minute of their deadline, after the IDs and numbers of their trades.
+    /// Loads made-up orders. `rows` has ID, status and minute of the deadline; `trades` has order ID and trade number.
     fn load(rows: &[(&str, OrderStatus, i64)], trades: &[(&str, &str)]) -> HashMap<OrderId, LoadedShopOrder> {
         let row = |(text, status, minute): &(&str, OrderStatus, i64)| {
             let created_at = OffsetDateTime::UNIX_EPOCH + time::Duration::minutes(*minute);

@@ -10,9 +10,12 @@ use crate::connection::{Blame, HeldRow, ShopError, ShopFault};
 use crate::file::ShopFile;
 use crate::value::Row;
 
-/// Rows, such as the stock of a SKU, that another transaction kept locked until a close gave up waiting. While a close
-/// waits, customers wait for everything that it has locked. So for `HELD`, closes that need such a row fail at once;
-/// until `DOUBTFUL` has passed, they wait for it before they lock other rows than their orders.
+/// Rows, such as the stock of a SKU, that another transaction kept locked until a close gave up waiting, each with the
+/// time of that failure. They are remembered because customers wait for all rows of a close while it waits.
+///
+/// `blame` names the row in the error, `close.rs` passes it to `add`, and later closes call `check` before their first
+/// change. For the time `HELD`, a close that needs the row fails at once. After that and until `DOUBTFUL` has passed, a
+/// close waits for the row first, while it has locked only its orders.
 #[derive(Debug, Default)]
 pub(crate) struct HeldRows(Mutex<HashMap<HeldRow, Instant>>);
 
@@ -27,7 +30,7 @@ enum RowState {
     Doubtful,
 }
 
-/// Time during which nothing waits for a row.
+/// Time during which closes that need a held row fail without waiting for it.
 const HELD: Duration = Duration::from_secs(5);
 
 /// Time after which a row is forgotten.
@@ -68,8 +71,8 @@ impl HeldRows {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Fails if another transaction holds one of the rows that are known to have been held. This waits for the rows
-    /// that are probably free again, while nothing else is locked but the orders.
+    /// Fails at once if the steps need a row in the state `Held`. Rows in the state `Doubtful` are locked here, while
+    /// the transaction has locked only its orders, and are forgotten if that succeeds.
     pub(super) async fn check(
         &self,
         connection: &mut MySqlConnection,
@@ -90,6 +93,8 @@ impl HeldRows {
             if state == RowState::Held {
                 let error = file.error(line, ShopFault::Slow, "another transaction holds the row".to_owned());
                 let error = self.blame(error, update, now);
+                // The error does not name the row, because `close.rs` would add it again and it would stay held for
+                // ever.
                 return Err(ShopError { blame: Blame { held_row: None, ..error.blame }, ..error });
             }
             if let Some(mut lock) = update.select_target() {
@@ -101,7 +106,8 @@ impl HeldRows {
         Ok(())
     }
 
-    /// Adds the orders at fault to the error of a row: its own order, or all that need a held row.
+    /// Adds the orders at fault to the error of an update. If the update waited for a lock in vain, these are all
+    /// orders that need a held row. After any other error, it is only the order of this update.
     pub(super) fn blame(&self, error: ShopError, update: RowUpdate<'_>, now: Instant) -> ShopError {
         let order = |row: &Row| OrderId::new(&row.get(ORDER_ID)?.to_string()).ok();
         if error.fault != ShopFault::Slow {

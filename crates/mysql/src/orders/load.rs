@@ -37,8 +37,8 @@ pub(crate) struct OrderRow {
     pub(crate) amount: Money,
 }
 
-/// Maximum number of steps from an order over common trades to others.
-const STEPS_MAX: usize = 8;
+/// Maximum number of rounds in `read`. Each round reads the orders that share a trade with those of the round before.
+const ROUNDS_MAX: usize = 8;
 
 /// Reads orders, their trades, and the other orders of these trades.
 pub(crate) async fn read(
@@ -50,7 +50,7 @@ pub(crate) async fn read(
     let (mut rows, mut all_trades) = (BTreeMap::new(), Vec::new());
     let mut next: Vec<OrderId> = ids.to_vec();
     let mut asked = BTreeSet::new();
-    for _ in 0..STEPS_MAX {
+    for _ in 0..ROUNDS_MAX {
         let mut found = Vec::new();
         asked.extend(next.iter().cloned());
         for part in next.chunks(LOAD_MAX) {
@@ -59,7 +59,7 @@ pub(crate) async fn read(
                 continue;
             }
             for row in order_rows(connection, schema, &values).await? {
-                // A collation may find `a1` for `A1`.
+                // Rows with another ID are skipped: a case-insensitive collation also finds `a1` for `A1`.
                 let Some(id) = row.order_id().filter(|id| part.contains(id)) else { continue };
                 let order = match rows.contains_key(&id) {
                     true => Err(format!("{}: the table has two rows with this ID", file.place(file.orders.id.line))),
@@ -78,7 +78,7 @@ pub(crate) async fn read(
         if next.is_empty() {
             all_trades.sort_unstable();
             all_trades.dedup();
-            // Queries may take long, and callers add the time since this one.
+            // The time is read last, because callers take it for the database's time at the end of this call.
             return Ok(Snapshot { now: now(connection).await?, rows, trades: all_trades });
         }
     }
@@ -131,7 +131,7 @@ pub(crate) fn order_row(row: &Row, file: &ShopFile) -> Result<OrderRow, String> 
         (false, false) => OrderStatus::Closed,
     };
     let created_at = row.at(3).instant().ok_or_else(|| mistake(created, "`created` is not a time"))?;
-    // Zero is what the server makes of a text that is no number.
+    // Zero is rejected, because the server converts a text that is no number to zero. The limit is ten years.
     let duration = row.at(4).number().filter(|minutes| *minutes > 0.0 && *minutes < 5_256_000.0);
     let deadline = duration.and_then(|minutes| created_at.checked_add(Duration::seconds_f64(minutes * 60.0)));
     let deadline = deadline.ok_or_else(|| {
@@ -196,7 +196,7 @@ pub(crate) async fn lock_orders(
     rows_of(transaction, &file.lock, ids, &file.place(file.orders.waiting.line)).await.map(drop)
 }
 
-/// Runs a query of the file for these orders.
+/// Runs a query of the file with `ids` as `:orders`. `place` is its file and line, for errors.
 pub(super) async fn rows_of(
     connection: &mut MySqlConnection,
     query: &Statement,
@@ -209,7 +209,8 @@ pub(super) async fn rows_of(
     query.rows(connection).await.map_err(|error| ShopError::from(error).within(place))
 }
 
-/// Returns the rows that a query finds for these orders.
+/// Runs the `rows` query of a step, and checks that each row belongs to one of `ids`. `values` has the same IDs as SQL
+/// values.
 pub(super) async fn of_orders(
     connection: &mut MySqlConnection,
     file: &ShopFile,
@@ -223,8 +224,8 @@ pub(super) async fn of_orders(
     Ok(rows)
 }
 
-/// Fails unless each row belongs to one of these orders. A row of another order would be lost, and its stock with it: a
-/// collation may find `A1` for `a1`.
+/// Fails unless the `order_id` of each row is exactly one of `ids`. A case-insensitive collation may return `A1` for
+/// `a1`; that row would be assigned to no order, so its stock would never return.
 pub(super) fn check_orders(rows: &[Row], ids: &[OrderId], place: &str) -> Result<(), ShopError> {
     let ids: HashSet<&str> = ids.iter().map(OrderId::as_str).collect();
     for row in rows {

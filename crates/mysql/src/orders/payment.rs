@@ -62,7 +62,7 @@ impl ShopDatabase {
 }
 
 impl ShopPayment {
-    /// Locks the orders of the trade that wait, and returns them.
+    /// Locks the paid order and the others of its trade, and returns those that still wait once they are locked.
     async fn lock_trade(
         &self,
         connection: &mut MySqlConnection,

@@ -14,14 +14,15 @@ impl ShopDatabase {
     /// Maximum number of orders whose rows are read at once.
     pub const PREFETCH_ORDERS_MAX: usize = 2048;
 
-    /// Returns false if the last reading for many orders had an index for each query, or took so long that its rows
-    /// would be too old at the deadline.
+    /// Returns true if `read_ahead` is worth calling. It is not if the last prefetch found an index for each query, or
+    /// took so long that its rows would be too old at the orders' deadline.
     #[must_use]
     pub fn gains_by_reading_ahead(&self) -> bool {
         self.rows_ahead.is_useful()
     }
 
-    /// Reads rows for orders that are about to close, unless they are so few that one transaction can read its own.
+    /// Prefetches the rows of orders that are about to close, and caches them for the next calls of `close`. Does
+    /// nothing if the orders fit into one transaction, which then reads its rows itself.
     pub async fn read_ahead(&self, ids: &[OrderId]) {
         if ids.len() > TRANSACTION_ORDERS_MAX {
             let (first, next) = ids.split_at(TRANSACTION_ORDERS_MAX);
@@ -34,7 +35,7 @@ impl ShopDatabase {
 /// a thousand.
 pub(super) struct Prefetch<'a> {
     database: &'a ShopDatabase,
-    /// Queries without an index, as soon as they are known.
+    /// Queries without an index. `None` until the first `read` has found them with `explain`.
     scans: Option<Vec<Scan<'a>>>,
     rows: Option<Arc<PrefetchedRows>>,
 }
@@ -44,8 +45,9 @@ impl<'a> Prefetch<'a> {
         Self { database, scans: None, rows }
     }
 
-    /// Returns the rows of a transaction with these orders. They are read together with those of the orders that `next`
-    /// returns. A single transaction reads its rows itself.
+    /// Returns the prefetched rows for a transaction that closes `ids`. If they are missing or too old, they are read
+    /// together with the rows of the later transactions, whose orders `next` returns. `None` means that the transaction
+    /// must read its rows itself, for example because no other transaction follows.
     pub(super) async fn rows(
         &mut self,
         ids: &[OrderId],
@@ -59,7 +61,9 @@ impl<'a> Prefetch<'a> {
         self.rows.as_deref()
     }
 
-    /// If reading fails, the transaction reads its rows as well, and reports the problem.
+    /// Runs the scans for the orders `first` of one transaction, and for as many of the orders `next` as the limit
+    /// allows. Returns `None` if there are no scans, or after an error. The error is dropped, because the transaction
+    /// then runs the same queries itself and reports it.
     async fn read(&mut self, first: &[OrderId], next: &[OrderId]) -> Option<Arc<PrefetchedRows>> {
         let (database, all) = (self.database, [first, next].concat());
         let (file, ids) = (&database.file, &all[..all.len().min(ShopDatabase::PREFETCH_ORDERS_MAX.max(first.len()))]);

@@ -56,7 +56,7 @@ impl PrefetchedRows {
         Ok(Self { read_at, orders, steps })
     }
 
-    /// Returns true if the rows of these orders were read a moment ago.
+    /// Returns true if the rows of all of these orders were read, less than `AGE_MAX` ago.
     pub(super) fn has(&self, ids: &[OrderId]) -> bool {
         self.read_at.elapsed() < AGE_MAX && ids.iter().all(|id| self.orders.contains_key(id))
     }
@@ -79,7 +79,7 @@ impl PrefetchedRows {
     }
 }
 
-/// Returns a hash of all columns of these orders.
+/// Returns, for each of these orders, a hash of all columns of its row.
 async fn hashes(
     connection: &mut MySqlConnection,
     Schema { file, columns }: Schema<'_>,

@@ -18,10 +18,12 @@ use crate::statement::Query;
 pub(crate) enum Locking<'a> {
     /// Each statement waits for its row.
     InTurn,
-    /// The transaction waits for this row only, before it changes any.
+    /// The transaction waits for one row at most, before it changes any. Any other locked row is a conflict.
     Once {
+        /// Row to wait for: the one that caused the conflict of the previous attempt, if there was one.
         awaited: Option<&'a HeldRow>,
-        /// MariaDB has statements that do not wait. In MySQL, the rows are locked before the first change.
+        /// True for MariaDB, whose updates can fail at once on a locked row. MySQL has that only for `select`, so all
+        /// rows are locked with `for update nowait` before the first change.
         is_mariadb: bool,
     },
 }
@@ -60,7 +62,8 @@ impl Locking<'_> {
                 locks.extend(update.select_target().map(|query| (is_awaited, update, query)));
             }
         }
-        // Sorting is stable: the others keep the order of the changes.
+        // The awaited row comes first, because only the first query waits. The others keep the order of the changes.
+        // MariaDB needs only that first query, because its changes do not wait.
         locks.sort_by_key(|(is_awaited, ..)| !is_awaited);
         locks.truncate(if is_mariadb { 1 } else { locks.len() });
         let mut queries: Vec<Query> = locks.iter().map(|(.., query)| query.clone()).collect();
@@ -75,7 +78,7 @@ impl Locking<'_> {
     }
 }
 
-/// Marks the failure of a statement that did not wait for its row.
+/// Marks the error of a statement that was not allowed to wait as a conflict, if a locked row caused it.
 pub(super) fn without_waiting(error: ShopError) -> ShopError {
     let is_conflict = error.fault == ShopFault::Slow && !error.is_timeout();
     ShopError { blame: Blame { is_conflict, ..error.blame }, ..error }

@@ -11,16 +11,18 @@ use super::prefetched_rows::{AGE_MAX, PrefetchedRows};
 /// The next closes take them from here instead of reading a whole table.
 #[derive(Default)]
 pub(super) struct RowsAhead {
-    /// A running reading holds the lock.
+    /// Cached rows. The mutex stays locked while `replace` reads new ones.
     rows: Mutex<Option<Arc<PrefetchedRows>>>,
+    /// True if the last prefetch was needless or too slow; see `note_reading`.
     is_useless: AtomicBool,
 }
 
-/// Duration of a reading above which its rows would be too old at the deadline.
+/// Duration of a prefetch above which its rows would be too old at the orders' deadline.
 const READING_MAX: Duration = Duration::from_secs(AGE_MAX.as_secs() / 2);
 
 impl RowsAhead {
-    /// Returns the rows. Waits for a running reading, which ends sooner than a new one would.
+    /// Returns the cached rows. If a prefetch is running, this waits for it up to `READING_MAX`, because it ends sooner
+    /// than a new one would.
     pub(super) async fn get(&self) -> Option<Arc<PrefetchedRows>> {
         timeout(READING_MAX, self.rows.lock()).await.ok()?.clone()
     }
@@ -30,7 +32,7 @@ impl RowsAhead {
         *rows = reading.await;
     }
 
-    /// Notes how long a reading for many orders took. `None` means that each query has an index.
+    /// Notes how long a prefetch took. `None` means that none was needed, because each query has an index.
     pub(super) fn note_reading(&self, took: Option<Duration>) {
         self.is_useless.store(took.is_none_or(|took| took > READING_MAX), Ordering::Relaxed);
     }

@@ -55,8 +55,8 @@ impl ChangeRunner for Runner<'_> {
 }
 
 impl Runner<'_> {
-    /// A failure does not show which row is at fault. It counts as a conflict, so that the transaction begins again
-    /// with a statement per row.
+    /// Runs combined updates. Their failure does not show which row is at fault, so it counts as a conflict, after
+    /// which `close.rs` begins the transaction again with a statement per row.
     async fn run_in_bulk(
         &self,
         connection: &mut MySqlConnection,
@@ -76,6 +76,7 @@ impl Runner<'_> {
         Err(ShopError { blame, ..error.within(&self.file.place(change.statement.line)) })
     }
 
+    /// Runs one statement per row. The error has the position of the row at fault.
     async fn run_per_row(
         &self,
         connection: &mut MySqlConnection,
@@ -101,8 +102,9 @@ impl Runner<'_> {
     }
 }
 
-/// Returns the failure of a statement that changes rows. A missing column or right concerns all orders, unless
-/// a trigger needs it: triggers may do that for single orders, and do not run if the statement is only explained.
+/// Decides whether a missing column or right concerns all orders (`Misconfigured`) or only this one (`Refused`).
+/// `explain` runs no triggers. If it accepts the statement, the error came from a trigger, which may fail for single
+/// orders only.
 async fn fault_of(connection: &mut MySqlConnection, query: &Query, error: ShopError) -> ShopError {
     if error.fault != ShopFault::Misconfigured {
         return error;

@@ -31,7 +31,8 @@ pub(super) struct RangedSelects(HashMap<usize, (RangedSelect, String)>);
 /// Number of rows in a range. The server needs less than a millisecond for them.
 const RANGE_ROWS: i64 = 2000;
 
-/// Time after which the rest of the table is read at once, because the table is large or the server is far away.
+/// Time after which the rest of the table is read in one query. Ranges take this long only if the table is large or the
+/// server is far away.
 const RANGES_MAX: Duration = Duration::from_millis(500);
 
 impl<'a> Scan<'a> {
@@ -64,7 +65,7 @@ impl<'a> Scan<'a> {
             return of_orders(transaction, file, self.query, values, ids).await;
         };
         let bounds = select.bounds(key).rows(transaction).await?;
-        // The table may be empty, and unsigned keys may be too large.
+        // The query runs without ranges if the table is empty, or if its keys exceed `i64`.
         let Some((&Value::Int(first), &Value::Int(last))) = bounds.first().map(|row| (row.at(0), row.at(1))) else {
             return of_orders(transaction, file, self.query, values, ids).await;
         };
@@ -83,7 +84,7 @@ impl<'a> Scan<'a> {
 }
 
 impl RangedSelects {
-    /// Finds such queries among the steps of a close.
+    /// Finds the `rows` queries of a close that can run in ranges.
     pub(super) async fn read(connection: &mut MySqlConnection, file: &ShopFile) -> Result<Self, ShopError> {
         let mut selects = HashMap::new();
         for (step, query) in queries(file) {

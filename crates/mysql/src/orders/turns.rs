@@ -7,9 +7,12 @@ use tokio::time::timeout;
 
 use crate::statement::Query;
 
-/// `Turns` lets one close at a time work in the shop's database: by a mutex within the process, and after a conflict
-/// also by a named lock of the server. Two at once would close a burst faster, but leave less of the server to
-/// customers, and they would often need the same rows.
+/// `Turns` lets one close at a time work in the shop's database. Two at once would close a burst faster, but leave less
+/// of the server to customers, and they would often need the same rows.
+///
+/// A close first calls `next`, which takes a mutex of this process. It then calls `next_shared`, which takes a named
+/// lock of the server against other processes, but only after a recent `note_conflict`. `end_shared` releases that
+/// lock. Both waits are limited, and the close continues without the lock afterwards.
 #[derive(Default)]
 pub(super) struct Turns {
     /// Held by the close that changes rows or reads a whole table.
@@ -18,10 +21,10 @@ pub(super) struct Turns {
     last_conflict: std::sync::Mutex<Option<Instant>>,
 }
 
-/// Time for which a close lets another one finish. That one may wait for a row that a customer has locked.
+/// Maximum time that a close waits for another close of this process, which may be stuck at a customer's row.
 const TURN_MAX: Duration = Duration::from_millis(200);
 
-/// Time after a conflict in which another process may close orders.
+/// Time after a conflict during which closes take the server's lock, because another process may have caused it.
 const CONFLICT_AGE_MAX: Duration = Duration::from_secs(10);
 
 /// Name of the server's lock for closes, in SQL. The lock ends with its connection.
@@ -33,13 +36,13 @@ impl Turns {
         timeout(TURN_MAX, self.close.lock()).await.ok()
     }
 
-    /// Waits until no other process closes orders, if there may be one. Returns true if [`Self::end_shared`] must
-    /// follow.
+    /// Takes the server's lock if there was a recent conflict, and waits up to a second for it. Returns true if
+    /// [`Self::end_shared`] must follow.
     pub(super) async fn next_shared(&self, connection: &mut MySqlConnection) -> bool {
         let last_conflict = *self.last_conflict.lock().unwrap_or_else(PoisonError::into_inner);
         let is_needed = last_conflict.is_some_and(|at| at.elapsed() < CONFLICT_AGE_MAX);
         if is_needed {
-            // Some clusters refuse such locks, and a close does without.
+            // An error is ignored, because some clusters refuse named locks, and a close is correct without one.
             let _ = Query::new(&format!("do get_lock({LOCK_NAME}, 1)")).execute(connection).await;
         }
         is_needed

@@ -26,7 +26,8 @@ impl Values<'_> {
 }
 
 impl Change {
-    /// Returns the statement with these values. A null would silently empty a column, such as the stock.
+    /// Returns the statement with these values. Fails if a value is null, because `stock + null` would silently set the
+    /// stock to null. `place` is the statement's file and line, for errors.
     pub(crate) fn query(&self, values: &Values<'_>, place: &str) -> Result<Query, ShopError> {
         let query = self.statement.query(|name| values.get(name));
         let query = query.map_err(|name| {
@@ -54,7 +55,7 @@ impl Change {
 /// Steps of a settlement, each with its rows.
 pub(super) type StepRows<'a> = [(&'a Step, Vec<Row>)];
 
-/// One run of a change: the row with its parameters, among all rows of its step.
+/// One run of a change. `row` has the values of its parameters, and `rows` are all rows of its step.
 #[derive(Clone, Copy)]
 pub(super) struct RowUpdate<'a> {
     pub(super) change: &'a Change,
@@ -72,7 +73,7 @@ impl<'a> RowUpdate<'a> {
         changes.flat_map(runs).collect()
     }
 
-    /// Returns the row that is changed: the line of the statement, and the values in its condition.
+    /// Identifies the table row that this run changes, by the line of the statement and the values in its condition.
     pub(super) fn target(self) -> HeldRow {
         let names = self.change.statement.condition_parameters();
         let values = names.map(|name| self.row.get(&name.to_lowercase()).map(Value::to_string).unwrap_or_default());

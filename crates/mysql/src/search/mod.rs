@@ -30,7 +30,8 @@ pub struct FoundOrder {
 pub struct FoundOrders {
     /// Orders that wait for their payment.
     pub waiting: Vec<FoundOrder>,
-    /// Orders that were paid or have ended already, if they may have payments at a gateway.
+    /// New orders that were paid or had ended before the search found them. They are listed only if the shop file has
+    /// `trades`, because they may then have payments at a gateway.
     pub ended: Vec<OrderId>,
 }
 
@@ -48,8 +49,8 @@ pub struct OrderTerms {
 /// Function that returns the beginning of a query for orders, up to `where`.
 type Select = fn(Schema<'_>) -> Query;
 
-/// Returns true if a single row may have made a query fail, such as a discount above an unsigned price. The query is
-/// then repeated by [`select_ids`], and loading each order shows which is at fault.
+/// Returns true if a single row may have made a query fail, for example because a discount exceeds an unsigned price.
+/// The caller then repeats the query with [`select_ids`], and loading each order later shows which is at fault.
 fn is_fault_of_row<T>(result: &Result<T, ShopError>) -> bool {
     matches!(result, Err(error) if error.fault == ShopFault::Refused)
 }

@@ -21,6 +21,7 @@ pub struct NewOrders {
     cursor: Cursor,
     /// Number of polls so far.
     polls: u32,
+    /// True if the last poll has reached `ORDERS_MAX`.
     is_full: bool,
 }
 
@@ -37,12 +38,12 @@ enum Cursor {
 /// Maximum number of new orders that one poll finds. The next poll finds the others.
 const ORDERS_MAX: usize = 1000;
 
-/// Time for which a skipped ID is sought each time. Afterwards, it is sought more rarely, and in the end not at all:
-/// transactions that were rolled back leave gaps.
+/// A skipped ID is sought by every poll for `SOUGHT_OFTEN`, and then by every tenth until `SOUGHT` has passed. After
+/// that it is given up, because a transaction that was rolled back leaves a gap for ever.
 const SOUGHT_OFTEN: Duration = Duration::from_secs(5);
 const SOUGHT: Duration = Duration::from_mins(1);
 
-/// Number of polls of which one seeks the older skipped IDs, too.
+/// Interval, in polls, of the thorough polls, which also seek the IDs that were skipped more than `SOUGHT_OFTEN` ago.
 const RARELY: u32 = 10;
 
 /// Maximum number of skipped IDs. A counter may jump by millions.
@@ -54,11 +55,11 @@ const IDS_MAX: usize = 512;
 /// Time that a transaction may take between the time of creation that it writes and its commit.
 const COMMIT_MAX: time::Duration = time::Duration::seconds(5);
 
-/// Maximum time after an interruption for which rows are found by their time.
+/// Maximum time by which a search by time goes back when it continues from a stored position.
 const INTERRUPTION_MAX: time::Duration = time::Duration::hours(1);
 
 impl NewOrders {
-    /// Returns true if new orders are found by their ID, which reads nothing else.
+    /// Returns true if new orders are found by their ID, so that a poll reads only the new rows.
     #[must_use]
     pub fn has_ids(&self) -> bool {
         matches!(self.cursor, Cursor::Ids { .. })
@@ -96,7 +97,7 @@ impl ShopDatabase {
             );
             let rows = Query::new(&newest).rows(connection).await?;
             let ahead = rows.iter().filter_map(|row| Some(row.at(0).instant()? - now));
-            // Time zones differ from each other by up to 26 hours.
+            // Time zones differ by up to 26 hours, so a wrong zone cannot explain a greater difference.
             Ok(ahead.filter(|ahead| ahead.abs() < time::Duration::hours(26)).min())
         });
         match ahead.await? {
@@ -142,12 +143,12 @@ impl ShopDatabase {
         next.polls = next.polls.wrapping_add(1);
         let is_thorough = next.polls.is_multiple_of(RARELY);
         let rows = self.read_orders(async |connection, schema| {
-            let start = select(schema);
+            let select_where = select(schema);
             match &mut next.cursor {
                 Cursor::Ids { last, skipped } => {
-                    self.rows_by_id(connection, &start, (last, skipped), is_thorough).await
+                    self.rows_by_id(connection, &select_where, (last, skipped), is_thorough).await
                 }
-                Cursor::Times { last } => self.rows_by_time(connection, schema.columns, start, last).await,
+                Cursor::Times { last } => self.rows_by_time(connection, schema.columns, select_where, last).await,
             }
         });
         let rows = rows.await?;
@@ -164,15 +165,17 @@ impl ShopDatabase {
         Ok(orders)
     }
 
+    /// Returns the rows with IDs above `last`, and those of `skipped` IDs that have appeared meanwhile. Advances
+    /// `last`, and adds the gaps below it to `skipped`. `select_where` is the query up to its condition.
     async fn rows_by_id(
         &self,
         connection: &mut MySqlConnection,
-        start: &Query,
+        select_where: &Query,
         (last, skipped): (&mut u64, &mut BTreeMap<u64, Instant>),
         is_thorough: bool,
     ) -> Result<Vec<Row>, ShopError> {
         let id = &self.file.orders.id.text;
-        let mut query = start.clone();
+        let mut query = select_where.clone();
         query.text(&format!("{id}\n > ")).values(&[id_value(*last)]);
         let mut rows = query.text(&format!(" order by {id}\n limit {ORDERS_MAX}")).rows(connection).await?;
         let now = Instant::now();
@@ -181,7 +184,7 @@ impl ShopDatabase {
         let sought: Vec<Value> =
             skipped.iter().filter(|(_, since)| is_sought(since)).map(|(id, _)| id_value(*id)).collect();
         for part in sought.chunks(IDS_MAX) {
-            let mut query = start.clone();
+            let mut query = select_where.clone();
             query.text(&format!("{id}\n in (")).values(&padded(part.to_vec())).text(")");
             let late = query.rows(connection).await?;
             for id in late.iter().filter_map(row_id) {
@@ -200,7 +203,7 @@ impl ShopDatabase {
             skipped.pop_first();
         }
         if is_thorough && rows.is_empty() {
-            // The counter begins anew when somebody empties the table.
+            // `last` moves back if the table was emptied, because `auto_increment` then begins anew.
             *last = highest_id(connection, &self.file).await?.min(*last);
         }
         Ok(rows)

@@ -7,7 +7,7 @@ use crate::orders::{Schema, ShopDatabase};
 use crate::statement::Query;
 
 impl ShopDatabase {
-    /// Returns true if the server generates the IDs.
+    /// Returns true if the column of the IDs has `auto_increment`.
     pub(super) async fn has_ascending_ids(&self, connection: &mut MySqlConnection) -> Result<bool, ShopError> {
         let table = self.table();
         let (Some((database, table)), Some(column)) = (table.split_once('.'), self.file.orders.id.names().last())

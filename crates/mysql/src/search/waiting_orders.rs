@@ -43,6 +43,7 @@ impl ShopDatabase {
         let (id, table) = (&orders.id.text, &orders.table.text);
         let begin = previous.and_then(|part| part.end.clone());
         self.read_orders(async |connection, schema| {
+            // The first query finds the ID at which this part ends. The second reads the waiting orders up to that ID.
             let mut last = Query::new(&format!("select {id}\n from {table}\n"));
             if let Some(begin) = &begin {
                 last.text(&format!(" where {id}\n > ")).values(std::slice::from_ref(begin));
@@ -79,7 +80,7 @@ impl ShopDatabase {
             let (id, waiting) = (&self.file.orders.id.text, &self.file.orders.waiting.text);
             query.text(&format!("({waiting}\n) and {id}\n in (")).values(&values).text(")");
             let rows = query.rows(connection).await?;
-            // A collation may find `a1` for `A1`.
+            // Rows with another ID are dropped: a case-insensitive collation also finds `a1` for `A1`.
             let found = rows.iter().filter_map(|row| found(row, &self.file));
             Ok(found.filter(|order| wanted.contains(&order.id)).collect())
         })

@@ -19,7 +19,7 @@ struct Table<'a> {
     columns: &'a [Column],
 }
 
-/// Names of columns in real shops, the most telling first.
+/// Names of columns in real shops, separated by spaces. If a table has several of a list, the earliest wins.
 const STATUS: &str = "order_status status state order_state orderstatus";
 const DELETED: &str = "deleted is_deleted is_del delete_flag delete_status is_delete is_delete_time";
 const CREATED: &str = "create_time created_at add_time checkout_completed_at createtime created created_time gmt_create date_add placed_at ordered_at order_time order_date date_added";
@@ -33,8 +33,8 @@ const QUANTITY: &str = "quantity product_quantity qty number num count goods_cou
 const RESERVED: &str = "lock_stock on_hold reserved reserved_stock";
 const STOCK: &str = "stock stocks stock_num inventory goods_number quantity number";
 
-/// Text for what only the shop's owner knows.
-const OPEN: &str = "…";
+/// Placeholder for a value that cannot be guessed, which the shop's owner must fill in.
+const UNKNOWN: &str = "…";
 
 impl<'a> Guess<'a> {
     pub(super) fn new(tables: &'a Tables) -> Self {
@@ -64,7 +64,7 @@ impl<'a> Guess<'a> {
         Self { orders, lines, stock, statuses: Vec::new() }
     }
 
-    /// Returns the table of orders, its status and its primary key.
+    /// Returns three names: of the table of orders, of its status column, and of its primary key.
     pub(super) fn status_column(&self) -> Option<[&'a str; 3]> {
         let orders = self.orders?;
         Some([orders.name, &orders.find(STATUS)?.name, &orders.key()?.name])
@@ -72,15 +72,15 @@ impl<'a> Guess<'a> {
 
     /// Returns the text of the file. `tables` are those of the database.
     pub(super) fn text(&self, tables: &Tables) -> String {
-        let none = Table { name: OPEN, columns: &[] };
+        let none = Table { name: UNKNOWN, columns: &[] };
         let orders = self.orders.unwrap_or(none);
-        let (id, status) = (orders.key().map_or(OPEN, |key| &key.name), orders.name_of(STATUS));
-        let more = orders.find(DELETED).map(|column| format!(" and {} = 0", column.name)).unwrap_or_default();
+        let (id, status) = (orders.key().map_or(UNKNOWN, |key| &key.name), orders.name_of(STATUS));
+        let not_deleted = orders.find(DELETED).map(|column| format!(" and {} = 0", column.name)).unwrap_or_default();
         let paid = match (orders.find(PAID_AT), orders.find(IS_PAID)) {
             (Some(time), _) if time.kind.contains("int") => format!("{} > 0", time.name),
             (Some(time), _) => format!("{} is not null", time.name),
             (None, Some(flag)) => format!("{} = 1", flag.name),
-            (None, None) => OPEN.to_owned(),
+            (None, None) => UNKNOWN.to_owned(),
         };
         let is_whole = orders.find(AMOUNT).is_some_and(|column| column.kind.contains("int"));
         let counted = |(value, count): &(String, String)| {
@@ -104,7 +104,7 @@ impl<'a> Guess<'a> {
             table = orders.name,
             id = id,
             status = status,
-            more = more,
+            more = not_deleted,
             paid = paid,
             amount = amount,
             factor = factor,
@@ -131,7 +131,7 @@ impl<'a> Guess<'a> {
         }
         let number = lines.name_of(ORDER_NUMBER);
         let own_number =
-            orders.find(&format!("{number} {ORDER_NUMBER} sn no number")).map_or(OPEN, |column| &column.name);
+            orders.find(&format!("{number} {ORDER_NUMBER} sn no number")).map_or(UNKNOWN, |column| &column.name);
         format!(
             "select o.{id} as order_id, l.{sku} as sku, l.{quantity} as quantity from {name} l join `{}` o on o.{own_number} = l.{number} where o.{id} in (:orders)",
             orders.name
@@ -145,10 +145,11 @@ impl<'a> Guess<'a> {
             Some(reserved) => (reserved.name.as_str(), '-'),
             None => (stock.name_of(STOCK), '+'),
         };
-        // A table of SKUs that also has the product's ID must not be searched by a product.
-        let sku = self.lines.map_or(OPEN, |lines| lines.name_of(SKU));
+        // The key is left open if the order lines' column is a non-key column of the stock table. The lines then hold
+        // something like a product ID, which must not be compared with the primary key of a SKU.
+        let sku = self.lines.map_or(UNKNOWN, |lines| lines.name_of(SKU));
         let key = stock.key().filter(|_| stock.find(sku).is_none_or(|column| column.is_key));
-        let key = key.map_or(OPEN, |key| &key.name);
+        let key = key.map_or(UNKNOWN, |key| &key.name);
         format!("update {} set {pieces} = {pieces} {sign} :quantity where {key} = :sku", stock.name)
     }
 }
@@ -164,10 +165,10 @@ impl<'a> Table<'a> {
     }
 
     fn name_of(&self, names: &str) -> &'a str {
-        self.find(names).map_or(OPEN, |column| &column.name)
+        self.find(names).map_or(UNKNOWN, |column| &column.name)
     }
 
-    /// Returns the column by which a row is found, unless that takes several.
+    /// Returns the primary key, if it consists of one column.
     fn key(&self) -> Option<&'a Column> {
         let mut keys = self.columns.iter().filter(|column| column.is_key);
         keys.next().filter(|_| keys.next().is_none())
@@ -189,7 +190,7 @@ impl<'a> Table<'a> {
     }
 }
 
-/// Keeps a text from the database within its comment.
+/// Replaces line breaks and other control characters, so that a text from the database cannot end its TOML comment.
 fn one_line(text: &str) -> String {
     text.replace(char::is_control, " ")
 }

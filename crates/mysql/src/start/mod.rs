@@ -1,4 +1,5 @@
-//! First version of a shop file: that of a known shop, or a start from the tables of the database.
+//! Writes the shop file that `overdue shop init` prints: the ready file of a known shop, or else a draft that is
+//! guessed from the tables of the database.
 
 mod guess;
 mod tables;
@@ -22,7 +23,8 @@ const KNOWN: [&str; 4] = [
     include_str!("../../../../examples/shops/mall4j.toml"),
 ];
 
-/// Returns a shop file for this database. It gets the URL, unless a setting has it.
+/// Returns a shop file for this database. `url` is written into the file. With `None`, the file gets a comment instead,
+/// which points to `OVERDUE_SHOP_DATABASE_URL`.
 pub async fn start_file(database: &ShopUrl, url: Option<&str>) -> Result<String, ShopError> {
     let connections = Connections::new(database.clone(), None, None, 1);
     let text = connections.call(async |connection| text(connection).await).await?;
@@ -36,6 +38,7 @@ pub async fn start_file(database: &ShopUrl, url: Option<&str>) -> Result<String,
     Ok(text.lines().map(line).collect())
 }
 
+/// Returns the file of the known shop whose tables the database has, or else a draft.
 async fn text(connection: &mut MySqlConnection) -> Result<String, ShopError> {
     let tables = tables(connection).await?;
     if let Some(known) = KNOWN.into_iter().find(|known| fits(known, &tables)) {
@@ -52,7 +55,7 @@ async fn text(connection: &mut MySqlConnection) -> Result<String, ShopError> {
     Ok(guess.text(&tables))
 }
 
-/// Returns true if the database has all tables of a known shop's file.
+/// Returns true if the database has all tables that a known shop's file changes.
 fn fits(known: &str, tables: &Tables) -> bool {
     let Ok(file) = ShopFile::parse("", known) else { return false };
     let changes = file.changes();

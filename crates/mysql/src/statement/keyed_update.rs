@@ -59,7 +59,7 @@ impl KeyedUpdate {
     pub(crate) fn query<'v>(&self, keys: &[Value], values: impl Fn(&str) -> Option<&'v [Value]>) -> Option<Query> {
         let Self { statement, set, comparison, .. } = self;
         let mut query = Query::new(&statement.text[..*set]);
-        // For many keys, the server might read the whole table, and lock rows that the close does not change.
+        // The index is forced because, for many keys, the server might read the whole table and lock other rows.
         query.text(" force index (primary) ");
         statement.add_part(*set..comparison.start, &mut query, &values).ok()?;
         query.text(" in (").values(keys).text(")");
@@ -68,7 +68,8 @@ impl KeyedUpdate {
     }
 }
 
-/// Returns true if this rest of a condition cannot add rows to those of its beginning.
+/// Returns true if `rest`, the tokens after `column = :parameter`, can only exclude rows: it is empty, or begins with
+/// `and` and has no `or` outside of parentheses.
 fn only_narrows(rest: &[Token]) -> bool {
     let widens = |token: &Token| token.depth == 0 && (token.is_among(&["or", "xor"]) || token.is_symbol('|'));
     rest.first().is_none_or(|token| token.is_word("and")) && !rest.iter().any(widens)

@@ -1,4 +1,5 @@
-//! Statements that treat each row by itself. Only these mean the same if Overdue divides or combines their rows.
+//! Recognises statements that treat each row by itself. Only these keep their meaning if `KeyedUpdate` combines several
+//! into one, or `RangedSelect` divides one into ranges.
 
 use super::{Statement, Token};
 
@@ -20,6 +21,7 @@ const PURE_CALLS: [&str; 15] = [
 impl Statement {
     /// Returns true if the result for a row certainly depends on no other row of its table.
     pub(super) fn is_per_row(&self) -> bool {
+        // `@` and the `:` of `:=` belong to variables, which can carry a value from one row to the next.
         let is_unfit = |token: &Token| token.is_symbol('@') || token.is_symbol(':') || token.is_among(&UNFIT_WORDS);
         let is_unknown_call =
             |pair: &[Token]| pair[1].is_symbol('(') && pair[0].name().is_some() && !pair[0].is_among(&PURE_CALLS);

@@ -15,7 +15,7 @@ pub(crate) struct FullRead {
 /// Number of rows up to which the server may read a whole table although there is an index.
 const SMALL_TABLE_ROWS: i64 = 1000;
 
-/// Returns the tables that the statement reads whole.
+/// Returns the tables that the statement reads whole, according to `explain`. `query` is the statement with values.
 pub(crate) async fn full_reads(
     connection: &mut MySqlConnection,
     statement: &Statement,
@@ -28,8 +28,9 @@ pub(crate) async fn full_reads(
         let rows = row.get("rows").and_then(Value::integer).unwrap_or_default();
         let reads_all = matches!(text("type").to_lowercase().as_str(), "all" | "index");
         let has_index = row.get("possible_keys").is_some_and(|keys| *keys != Value::Null);
-        // A subquery that does not depend on the row runs once, as for a setting.
+        // An independent subquery of a small table, such as a table of settings, is harmless, because it runs once.
         let is_setting = kind == "SUBQUERY" && rows <= SMALL_TABLE_ROWS;
+        // `explain` also shows a full read for the target of an insert, and for temporary tables such as `<derived2>`.
         let is_new_row = kind == "INSERT" || kind == "REPLACE";
         if !reads_all || is_setting || is_new_row || alias.starts_with('<') || (has_index && rows <= SMALL_TABLE_ROWS) {
             return None;

@@ -14,6 +14,7 @@ impl TableUse {
         Ok(<[String; 1]>::try_from(key).ok().map(|[column]| column).filter(|column| integers.contains(column)))
     }
 
+    /// Returns the names of this table's columns that `source` lists: a table of `information_schema` with a `where`.
     async fn columns(&self, connection: &mut MySqlConnection, source: &str) -> Result<Vec<String>, sqlx::Error> {
         let mut query = Query::new(&format!("select column_name from information_schema.{source} and table_name = "));
         query.string(&self.name).text(" and table_schema = ");

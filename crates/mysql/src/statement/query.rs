@@ -96,9 +96,9 @@ impl Query {
         text
     }
 
-    /// Changes rows with several statements in each packet: between two packets, customers wait for the rows that are
-    /// locked. `prefix` comes before each. Returns the number of rows that each statement matched, up to the first that
-    /// failed, and its error.
+    /// Runs statements that change rows. Several are sent in each packet, because customers wait for the locked rows
+    /// during every round trip. `prefix` is put before each statement. Returns the number of rows that each statement
+    /// matched, up to the first that failed, and its error.
     pub(crate) async fn execute_all(
         queries: &[Self],
         prefix: &str,

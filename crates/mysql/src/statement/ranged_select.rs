@@ -35,7 +35,7 @@ impl RangedSelect {
         let mut query = Query::default();
         let add = |part, query: &mut Query| statement.add_part(part, query, |_| Some(orders)).unwrap_or_default();
         add(0..condition.start, &mut query);
-        // The server might read the whole of a smaller index for each range.
+        // The index is forced because the server might otherwise read all of a smaller index for each range.
         query.text(" force index (primary) where (");
         add(condition.end..statement.text.len(), &mut query);
         query.text(&format!("\n) and {} between ", quoted(key))).values(&[Value::Int(*range.start())]);

@@ -49,9 +49,10 @@ impl Statement {
             position += 1;
             let follows = |word: &str| position >= 2 && self.tokens[position - 2].is_word(word);
             // `Some` means that a table follows, and `Some(true)` that more may follow after commas.
-            let starts = match &token.kind {
+            let table_follows = match &token.kind {
                 TokenKind::Word(word) => match word.to_lowercase().as_str() {
                     "from" => Some(true),
+                    // No table follows in `for update` and `on duplicate key update`.
                     "update" if !follows("for") && !follows("key") => Some(true),
                     "join" | "straight_join" | "into" => Some(false),
                     // `into` may be left out.
@@ -65,7 +66,7 @@ impl Statement {
                 TokenKind::Symbol(',') if list == Some(token.depth) => Some(true),
                 _ => None,
             };
-            let Some(is_list) = starts else { continue };
+            let Some(is_list) = table_follows else { continue };
             if is_list {
                 list = Some(token.depth);
             }

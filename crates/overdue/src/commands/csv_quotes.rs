@@ -8,13 +8,17 @@ pub(super) struct QuoteChecker<R> {
     input: R,
     delimiter: u8,
     position: Position,
+    /// Number of the current line.
     line: u64,
+    /// Number of the line in which the last quoted field began.
     opened_in: u64,
 }
 
+/// Position of the reader within a field.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Position {
     FieldStart,
+    /// Within a field that does not begin with a quote.
     Bare,
     Quoted,
     /// After a quote within a quoted field: either the field ends here, or the quote is escaped by a second one.
@@ -32,12 +36,12 @@ impl<R> QuoteChecker<R> {
     }
 
     fn check(&mut self, byte: u8) -> io::Result<()> {
-        let ends = byte == self.delimiter || matches!(byte, b'\n' | b'\r');
+        let ends_field = byte == self.delimiter || matches!(byte, b'\n' | b'\r');
         self.position = match (self.position, byte) {
             (Position::Quoted, b'"') => Position::QuoteAfterQuoted,
             (Position::Quoted, _) | (Position::QuoteAfterQuoted, b'"') => Position::Quoted,
             (Position::QuoteAfterQuoted, b' ') => Position::QuoteAfterQuoted,
-            (_, _) if ends => Position::FieldStart,
+            (_, _) if ends_field => Position::FieldStart,
             (Position::QuoteAfterQuoted, _) => return Err(self.error()),
             (Position::FieldStart, b'"') => {
                 self.opened_in = self.line;

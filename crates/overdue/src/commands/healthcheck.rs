@@ -52,7 +52,7 @@ fn first_cause(mut error: &dyn Error) -> String {
     error.to_string()
 }
 
-/// Returns the loopback address for a process that listens at all addresses.
+/// Returns the address to connect to: `listen` itself, or the loopback address if the process listens at all addresses.
 fn reachable(listen: SocketAddr) -> SocketAddr {
     let ip = match listen.ip() {
         IpAddr::V4(ip) if ip.is_unspecified() => Ipv4Addr::LOCALHOST.into(),

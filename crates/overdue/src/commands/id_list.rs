@@ -25,6 +25,7 @@ pub(super) fn lines(
     warn: impl FnOnce(String),
 ) -> Result<impl Iterator<Item = Result<Entry, Failure>>, Failure> {
     let mut input = BufReader::new(text::decoded(input).map_err(unreadable)?);
+    // The first two lines are read ahead for the warning, and put back before the rest of the input below.
     let mut start = Vec::new();
     for _ in 0..2 {
         input.read_until(b'\n', &mut start).map_err(unreadable)?;
@@ -53,8 +54,11 @@ pub(super) fn column(input: impl Read, name: &str) -> Result<impl Iterator<Item 
         input.read_until(b'\n', &mut header).map_err(unreadable)?;
     }
     let header_line = if declared.is_some() { 2 } else { 1 };
-    // The reader takes the carriage return for the end of a line, and is then one line behind.
+    // `lines_behind` corrects the line numbers that the library `csv` reports. The library never sees the line `sep=`.
+    // With CRLF, it also starts each record before it has counted the line feed of the previous one.
     let lines_behind = header_line - 1 + u64::from(header.ends_with(b"\r\n"));
+    // Unless the file declares a delimiter, the most frequent one in the header is used. A tie goes to the first in
+    // `DELIMITERS`.
     let count = |delimiter: &u8| header.iter().filter(|byte| *byte == delimiter).count();
     let delimiter = declared.or_else(|| DELIMITERS.into_iter().rev().max_by_key(count)).unwrap_or(b',');
     let checked = QuoteChecker::new(Cursor::new(header).chain(input), delimiter, header_line);
@@ -133,7 +137,8 @@ fn looks_like_csv(text: &str) -> Option<String> {
     ))
 }
 
-/// Fails for other encodings, because an ID with wrong characters would match no order.
+/// Converts the bytes of a line to text. Fails if they are not UTF-8, because an ID with wrong characters would match
+/// no order. `text::decoded` has already converted UTF-16.
 fn utf8(line: u64, text: Vec<u8>) -> Result<String, Failure> {
     String::from_utf8(text).map_err(|_| {
         Failure::settings(format!("line {line} of standard input is neither UTF-8 nor UTF-16: save the list as UTF-8"))

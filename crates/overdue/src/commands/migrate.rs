@@ -1,3 +1,5 @@
+//! `overdue migrate`: applies the database schema, and optionally creates the database roles.
+
 use crate::failure::Failure;
 use crate::output::print;
 use crate::servers;
@@ -14,8 +16,8 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
-    // The migration takes a lock that this connection holds until its end, so nobody else migrates or grants rights
-    // meanwhile.
+    // `database::migrate` takes a lock that lasts until `connection` is dropped at the end of this function, so no
+    // other process migrates or grants rights meanwhile.
     let mut connection = servers::database(&args.database).await?;
     let version = database::migrate(&mut connection).await?;
     print(format_args!("the schema is up to date: version {version}"));

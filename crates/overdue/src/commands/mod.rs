@@ -1,4 +1,5 @@
-//! Commands that have no folder of their own in the crate, with a file for each.
+//! The subcommands of `overdue`, except `run`, `doctor` and `demo`, which are modules beside this one. `cli.rs` calls
+//! them. The private modules are parts of `publish` (`id_list`, `csv_quotes`) and of `shop` (`shop_service`).
 
 pub(crate) mod audit;
 pub(crate) mod console_password;

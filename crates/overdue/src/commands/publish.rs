@@ -74,10 +74,12 @@ struct Publication {
     due: Deadline,
     lanes: Lanes,
     bare: bool,
+    /// Number of orders whose messages RabbitMQ has confirmed.
     sent: usize,
     /// Number of lines that are not order IDs.
     invalid: usize,
     unconfirmed: Vec<OrderId>,
+    /// First error of a publish, which the command ends with.
     error: Option<broker::PublishError>,
 }
 
@@ -103,7 +105,10 @@ impl Publication {
         Ok(())
     }
 
+    /// Publishes timeouts for these orders, grouped into messages per shard, and stores which of them were confirmed.
     async fn publish(&mut self, ids: &[OrderId]) {
+        // The hop is the lane for the time that is left. It is chosen per chunk, because reading a long list takes
+        // time.
         let hop = self.lanes.choose(self.due.remaining(OffsetDateTime::now_utc()));
         let mut by_shard: BTreeMap<Shard, Vec<OrderId>> = BTreeMap::new();
         for id in ids {

@@ -97,7 +97,7 @@ async fn refunds(settings: &DatabaseSettings) -> Result<Refunds, Failure> {
 }
 
 fn row(refund: &RefundRecord) -> [String; 8] {
-    // A gateway may make a transaction ID of any length.
+    // The transaction ID is cut to 64 characters for the table, because a gateway may send one of any length.
     let transaction_id = format!("{:.64}", refund.transaction_id.as_deref().unwrap_or("unknown"));
     [
         refund.order_id.clone(),

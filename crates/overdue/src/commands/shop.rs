@@ -53,6 +53,8 @@ async fn init(url: Option<&SecretString>, settings: &ShopDatabaseSettings) -> Re
     let missing =
         || Failure::settings("name the shop's database: overdue shop init mysql://USER@HOST/DATABASE".to_owned());
     let database = given.or(settings.url()?).ok_or_else(missing)?;
+    // `start_file` drafts the shop file from the tables of the database. The URL is written into the file only if it
+    // was given as an argument.
     let text = url.map(|url| url.expose_secret().trim());
     print(mysql::start_file(&database, text).await.map_err(failure)?.trim_end());
     print_to_stderr("test the file with `overdue shop check FILE`: it changes nothing");
@@ -132,6 +134,8 @@ fn print_trial(report: &Report, Trial { ids, order, is_payment, changes }: &Tria
     print("Nothing was changed: the transaction was rolled back.");
 }
 
+/// Chooses the exit code: a mistake in the shop file or the URL is an invalid setting; refused access and all other
+/// errors count as an unreachable server.
 fn failure(error: ShopError) -> Failure {
     let kind = match error.fault {
         ShopFault::Misconfigured if !error.is_refused_access() => Kind::Settings,

@@ -73,7 +73,8 @@ async fn verify(shop: &ShopSettings, json: bool) -> Result<(), Failure> {
     report(&remote::verify(&settings, &environment).await, json)
 }
 
-/// Prints the results of checks. Fails if a check failed or was skipped.
+/// Prints the results of `overdue shop verify` or `overdue gateway verify`. Fails if a check failed or was skipped, but
+/// not if the service merely lacks an optional call.
 pub(super) fn report(checks: &[Check], json: bool) -> Result<(), Failure> {
     if json {
         print_json(&checks)?;

@@ -1,3 +1,5 @@
+//! `overdue stock add`: adds to the available stock of a SKU in Overdue's database.
+
 use clap::Subcommand;
 
 use crate::failure::Failure;
@@ -26,7 +28,8 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
     if are_remote(&database).await? {
         return Err(Failure::settings("the shop stores the orders and their stock: change the stock there"));
     }
-    // The trigger that refuses changes during a watch cannot be put on a view, and `inventory` may be one.
+    // During a watch, the stock must not change. A trigger normally refuses the change, but `inventory` may be a view,
+    // which cannot have that trigger, so the mode is checked here.
     servers::refuse_watch(&servers::single_client(&database)?).await?;
     let stock = shop::add_stock(&mut connection, &sku, quantity).await?;
     print(format_args!("{sku}: {} available, {} reserved", stock.available, stock.reserved));

@@ -128,6 +128,7 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
             };
             let filter = TimerFilter { subject, kind, state };
             let mut connection = servers::migrated_database(&database).await?;
+            // One timer more than the limit is requested, to find out whether the list is complete.
             let found = outbox::timers(&mut connection, &filter, limit.saturating_add(1)).await?;
             let is_cut = found.len() > limit;
             let timers: Vec<TimerView> = found.into_iter().take(limit).map(TimerView::from).collect();

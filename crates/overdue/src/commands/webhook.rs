@@ -65,6 +65,7 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
                 let stopped = stopped.extract_if(.., |other| other.name == name).next();
                 rows.push(EndpointRow { name, url: Some(url.to_string()), types, stopped });
             }
+            // The remaining stops belong to endpoints that the file does not have.
             for stopped in stopped {
                 rows.push(EndpointRow { name: stopped.name.clone(), url: None, types: vec![], stopped: Some(stopped) });
             }

@@ -8,7 +8,8 @@ const OPEN_FOR: Duration = Duration::from_secs(22);
 /// Maximum number of customers if no number of orders is set.
 const ORDERS_MAX: u32 = 3000;
 
-/// Number of lines in which customers wait to order.
+/// Number of waiting lines, as at two tills. The customers of a line order one after another, and the lines run at the
+/// same time. `serve` in `visits.rs` starts exactly this many.
 pub(super) const LINES: u32 = 2;
 
 /// Time between two customers in a line if the machine keeps up.
@@ -31,14 +32,14 @@ impl Arrivals {
         self.orders.unwrap_or(ORDERS_MAX)
     }
 
-    /// Returns true if another customer arrives after `so_far` customers and this opening time.
+    /// Returns true if another customer arrives after `so_far` customers, when the shop has been open for `open_for`.
     pub(super) fn has_next(self, so_far: u32, open_for: Duration) -> bool {
         so_far < self.orders_max() && (self.orders.is_some() || open_for < OPEN_FOR)
     }
 
-    /// Returns the time until the next customer of a line arrives, after an order that took `order_took`. It is at
-    /// least as long as the order took, so that payments and the roles have half of the machine's time. Delays are not
-    /// made up for.
+    /// Returns the pause before the next customer of a line, if placing the last order took `order_took`. The pause
+    /// fills the rest of `GAP`, but is at least as long as the order took, so that a slow machine has half of its time
+    /// for payments and for Overdue's roles. Later customers do not arrive faster to make up for a delay.
     pub(super) fn wait_after(order_took: Duration) -> Duration {
         GAP.saturating_sub(order_took).max(order_took)
     }

@@ -47,8 +47,8 @@ impl Behaviour {
     }
 }
 
-/// Payment timeouts in seconds, each with its number of orders in 20. They are mixed because the demo shows that a
-/// short timeout does not wait for a long one.
+/// Pairs of a payment timeout in seconds, and how many of every 20 orders have that timeout. The timeouts are mixed
+/// because the demo shows that an order with a short one does not wait behind an order with a long one.
 const TIMEOUTS_S: [(u64, usize); 3] = [(5, 14), (2, 3), (9, 3)];
 
 /// Minimum payment timeout of customers who pay or cancel, so that they are on time even if the machine is busy for a
@@ -63,6 +63,7 @@ pub(super) fn timeouts() -> Vec<Lane> {
     TIMEOUTS_S.iter().filter_map(|(seconds, _)| Lane::new(Duration::from_secs(*seconds)).ok()).collect()
 }
 
+/// Returns the payment timeout of the order of customer `number`, in seconds.
 pub(super) fn timeout_s(number: u32, behaviour: Behaviour) -> u64 {
     let mut one_per_order = TIMEOUTS_S.iter().flat_map(|&(seconds, orders)| repeat_n(seconds, orders));
     // 7 and 20 have no common divisor, so any 20 orders in a row use each entry once, in mixed order.

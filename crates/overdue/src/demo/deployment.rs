@@ -23,10 +23,11 @@ use crate::{ownership, servers};
 /// Running roles.
 pub(super) struct Deployment {
     roles: Roles,
+    /// Stops the roles. Only `stop` cancels it, so that the roles still settle the last orders after a signal.
     shutdown: CancellationToken,
     /// Cancelled by the first signal, which stops the arrival of customers.
     pub(super) closing: CancellationToken,
-    /// Settings with which the deployment is examined.
+    /// Settings of the roles, in the form that `overdue doctor` and the report of a watch take.
     pub(super) scope: Scope,
 }
 

@@ -40,7 +40,7 @@ pub(super) struct LedgerCounts {
     pub(super) refunds: i64,
 }
 
-/// Parser for settings of roles without a command.
+/// Parser that builds these settings from flags, so that all others get their usual defaults.
 #[derive(Parser)]
 struct Standalone {
     #[command(flatten)]
@@ -70,9 +70,11 @@ impl DemoGateway {
 
     /// Returns the settings with which the roles use these gateways.
     pub(super) fn settings(&self) -> Result<(Tuning, GatewaySettings, ReminderSettings), Failure> {
-        // The demo places many orders with similar deadlines, so a small window is enough for shared messages.
+        // The relay combines orders whose deadlines lie within this window into one message. The demo places orders so
+        // quickly that 50 ms is enough.
         let mut arguments = ["demo", "--coalesce-window", "50ms"].map(str::to_owned).to_vec();
         arguments.extend(self.needs.flags.iter().map(|&flag| flag.to_owned()));
+        // The simulator names its settings as variables: `OVERDUE_WECHAT_MCHID` becomes the flag `--wechat-mchid`.
         for (name, value) in self.simulator.settings() {
             let flag = name.trim_start_matches(env::PREFIX).to_lowercase().replace('_', "-");
             arguments.extend([format!("--{flag}"), value]);

@@ -1,4 +1,4 @@
-//! Parts of the report at the end that all shops have.
+//! The report at the end of the demo, and the helpers with which both simulated shops write theirs.
 
 use store::{Audit, Check};
 
@@ -18,7 +18,8 @@ pub(super) fn verdict(is_exact: bool) -> &'static str {
     if is_exact { "exact" } else { "WRONG" }
 }
 
-/// Returns the lines about orders that should not be there: still pending, or of customers who came too late.
+/// Returns a line about orders that are still pending, and one about customers who were too late. Each is left out if
+/// its number is 0.
 pub(super) fn exceptions(pending: i64, too_late: u32) -> Vec<String> {
     let mut lines = Vec::new();
     if pending > 0 {

@@ -49,7 +49,8 @@ pub(super) async fn check(args: &Args) -> Result<Broker, Failure> {
     let client = servers::single_client(&args.database)?;
     refuse_other_processes(&client).await?;
     refuse_watch(&client).await?;
-    // A demo that was killed leaves orders behind, whose gateways do not exist.
+    // A demo that was killed leaves open trades behind, at simulated gateways that ended with it. They are marked as
+    // ended, so that this demo's worker does not query them.
     shop::write_off_trades(&mut *servers::database(&args.database).await?, ORDERS).await?;
     Ok(broker)
 }

@@ -28,7 +28,7 @@ pub(super) trait DemoShop {
     async fn is_settled(&self, visits: &VisitCounts) -> Result<bool, Failure>;
 }
 
-/// Rest of a visit, after the order.
+/// Future for what a customer does after placing the order: wait, and then pay, cancel or do nothing.
 pub(super) type Visit = BoxFuture<'static, Result<VisitOutcome, Failure>>;
 
 /// Result of a customer's visit.
@@ -38,7 +38,7 @@ pub(super) enum VisitOutcome {
     PaidInShop,
     /// The shop has accepted a payment that the customer made after a reminder.
     PaidAfterReminder,
-    /// The customer has paid at a gateway after the order was closed, and the order accepts that.
+    /// The customer has paid at a gateway after the order was closed, and the order is set to accept late payments.
     PaidLate,
     /// The shop has accepted the cancellation.
     Cancelled,
@@ -97,7 +97,8 @@ pub(super) async fn serve(
     }
 }
 
-/// Serves one of the two lines in which customers wait to order. Payments and cancellations need no line.
+/// Serves one of the two waiting lines: line 0 has the customers with even numbers, and line 1 the others. Orders are
+/// placed one after another. The rest of each visit runs in a task of its own, and does not hold up the line.
 async fn serve_line(
     shop: &impl DemoShop,
     arrivals: Arrivals,

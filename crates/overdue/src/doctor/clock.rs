@@ -9,7 +9,8 @@ use time::OffsetDateTime;
 
 use crate::failure::Failure;
 
-/// Difference between the clocks above which there is a finding. Up to five minutes, it affects only the times in logs.
+/// Difference between the clocks above which there is a finding. A difference of up to five minutes affects only the
+/// times in logs. With a larger one, the process settles nothing (`order::compare_clocks`).
 const SKEW_MAX: time::Duration = time::Duration::seconds(5);
 
 /// Maximum number of comparisons of the clocks.
@@ -18,8 +19,8 @@ const COMPARISONS_MAX: u32 = 5;
 /// Duration of a query of the clock that is short enough to make further comparisons unnecessary.
 const SHORT_QUERY: Duration = Duration::from_millis(100);
 
-/// Compares the clocks of this machine and of the database, and returns the time of the latter with the instant at
-/// which it was read.
+/// Adds a finding if the clocks of this machine and of the database differ. Returns the database's time, and the
+/// `Instant` at which it was read, from which the caller can compute the database's time later.
 ///
 /// On a slow machine the two clocks are read seconds apart, so the shortest of several queries decides.
 pub(super) async fn compare_clocks(
@@ -28,12 +29,12 @@ pub(super) async fn compare_clocks(
 ) -> Result<(OffsetDateTime, Instant), Failure> {
     // Duration of the shortest query, this machine's time in the middle of it, and the database's time.
     let mut shortest: Option<(Duration, OffsetDateTime, OffsetDateTime)> = None;
-    let mut read = None;
+    let mut last_reading = None;
     for _ in 0..COMPARISONS_MAX {
         let (before, started) = (OffsetDateTime::now_utc(), Instant::now());
         let now = database::read_clock(connection).await?;
         let took = started.elapsed();
-        read = Some((now, Instant::now()));
+        last_reading = Some((now, Instant::now()));
         if shortest.is_none_or(|(shortest, ..)| took < shortest) {
             // The database read its clock at some moment during the query; the middle is the best estimate.
             shortest = Some((took, before + took / 2, now));
@@ -43,10 +44,11 @@ pub(super) async fn compare_clocks(
         }
     }
     findings.extend(shortest.and_then(|(took, here, there)| skew(here, there, took / 2)));
-    Ok(read.unwrap_or_else(|| (OffsetDateTime::now_utc(), Instant::now())))
+    Ok(last_reading.unwrap_or_else(|| (OffsetDateTime::now_utc(), Instant::now())))
 }
 
-/// Returns a finding if the clocks differ by more than `SKEW_MAX`. `uncertainty` is the precision of the comparison.
+/// Returns a finding if this machine's time (`here`) and the database's (`there`) differ by more than `SKEW_MAX`.
+/// `uncertainty` is the precision of the comparison.
 fn skew(here: OffsetDateTime, there: OffsetDateTime, uncertainty: Duration) -> Option<Finding> {
     let skew: time::Duration = here - there;
     if skew.abs() <= SKEW_MAX + uncertainty {

@@ -41,12 +41,13 @@ pub(super) async fn examine_contents(
     findings.extend(missing_stock(client).await?);
     findings.extend(overdue_work(client).await?);
     findings.extend(stopped_endpoints(client).await?);
-    let is_led = store::has_sweep_leader(client).await?;
-    match sweep(&*settings.orders.store(client), is_led).await {
+    let has_leader = store::has_sweep_leader(client).await?;
+    match sweep(&*settings.orders.store(client), has_leader).await {
         Ok(finding) => findings.extend(finding),
-        // `shop.rs` reports a shop that cannot be reached. During a watch the list fails too, because listing remote
-        // orders also writes to the database.
-        Err(_) if settings.orders.shop().is_some() => findings.extend(missing_sweep(is_led)),
+        // With remote orders, a failed listing is not an error here, because it has two expected causes. The shop may
+        // be unreachable, which `shop.rs` reports. Or Overdue is watching, and the database refuses the copies of
+        // orders that the listing writes.
+        Err(_) if settings.orders.shop().is_some() => findings.extend(missing_sweep(has_leader)),
         Err(error) => return Err(error.into()),
     }
     findings.extend(parked_messages(client).await?);
@@ -60,7 +61,8 @@ pub(super) fn escaped(finding: Finding) -> Finding {
     Finding { problem: escape(&finding.problem), ..finding }
 }
 
-/// Findings about the processes, about their circuit breakers, and about the place where they look for orders.
+/// Findings about the running processes, their circuit breakers and gateways, the setup of the database, the location
+/// of the orders, and held orders.
 async fn process_findings(client: &Client, settings: &LocalSettings<'_>) -> Result<Vec<Finding>, Failure> {
     let mut findings = Vec::new();
     if let Some(conflict) = store::order_location_conflict(client, settings.orders.registered()).await? {
@@ -151,20 +153,20 @@ async fn stopped_endpoints(client: &Client) -> Result<Vec<Finding>, Failure> {
     Ok(StoppedEndpoints::new(client.clone()).all().await?.into_iter().map(finding).collect())
 }
 
-/// Returns a finding if the sweep cannot list overdue orders, or if no process leads it (`is_led`).
-async fn sweep(store: &dyn OrderStore, is_led: bool) -> Result<Option<Finding>, StoreError> {
+/// Returns a finding if the sweep cannot list overdue orders, or if no process leads it (`has_leader`).
+async fn sweep(store: &dyn OrderStore, has_leader: bool) -> Result<Option<Finding>, StoreError> {
     let page = PageRequest { grace: Duration::ZERO, after: None, orders_max: 1 };
     if store.overdue(&page).await?.is_none() {
         let problem = "is impossible, because this order store cannot list overdue orders";
         let advice = "add such a list to the order store, or monitor the orders past their deadline yourself";
         return Ok(Some(Finding::new("sweep", problem, advice)));
     }
-    Ok(missing_sweep(is_led))
+    Ok(missing_sweep(has_leader))
 }
 
-fn missing_sweep(is_led: bool) -> Option<Finding> {
+fn missing_sweep(has_leader: bool) -> Option<Finding> {
     let advice = "start a process with the role sweep: without it, orders whose messages are lost stay pending";
-    (!is_led).then(|| Finding::new("sweep", "no process sweeps", advice))
+    (!has_leader).then(|| Finding::new("sweep", "no process sweeps", advice))
 }
 
 async fn parked_messages(client: &Client) -> Result<Vec<Finding>, Failure> {
@@ -250,8 +252,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_store_that_cannot_be_swept_is_a_finding_and_so_is_a_missing_sweep() {
-        let problem = async |has_pages, is_led| {
-            sweep(&EmptyStore { has_pages }, is_led).await.unwrap().map(|finding| finding.problem)
+        let problem = async |has_pages, has_leader| {
+            sweep(&EmptyStore { has_pages }, has_leader).await.unwrap().map(|finding| finding.problem)
         };
         assert!(problem(false, true).await.unwrap().contains("cannot list"));
         assert_eq!(problem(true, false).await.unwrap(), "no process sweeps");

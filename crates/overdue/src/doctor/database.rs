@@ -19,6 +19,7 @@ pub(super) async fn examine(
     local: &LocalSettings<'_>,
     findings: &mut Vec<Finding>,
 ) -> Result<Option<(OffsetDateTime, Instant)>, Failure> {
+    // The client has two connections, so that the probe can detect a pooler that gives both the same session.
     let sessions = servers::client(settings, 2, Purpose::Shop)?.probe_sessions().await;
     if let Err(error @ DatabaseError::SharedSessions { .. }) = sessions {
         let advice = "nothing else can be checked until each connection has a session of its own";
@@ -39,6 +40,7 @@ pub(super) async fn examine(
         Err(error) => return Err(error.into()),
     };
     findings.extend(compare_servers(&by_sqlx, &by_tokio));
+    // An error within this block becomes a finding below, so that the findings so far are still reported.
     let examined = async {
         let mut connection = servers::pool(settings, 1, Purpose::Shop)?.get().await?;
         let client = servers::client(settings, 1, Purpose::Shop)?;
@@ -47,6 +49,8 @@ pub(super) async fn examine(
             Ok(_) => {
                 let unfit = store::unfit_columns(&client).await?;
                 if unfit.is_empty() {
+                    // These checks use the session settings of a worker, so that they see the query plans that a worker
+                    // gets.
                     let settling = servers::client(settings, 1, Purpose::Settle)?;
                     findings.extend(store::slow_lookups(&settling).await?);
                     findings.extend(store::view_findings(&settling).await?.into_iter().map(escaped));

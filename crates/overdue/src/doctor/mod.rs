@@ -166,7 +166,8 @@ async fn examine_broker(
     Ok(())
 }
 
-/// Returns the number of events that a queue did not accept, by type. The examination of the database reports errors.
+/// Returns the number of events that a queue did not accept, by type. The caller ignores an error, because
+/// `database.rs` reports a database that cannot be read.
 async fn refused_events(database: &DatabaseSettings) -> Result<RefusedEvents, Failure> {
     let mut connection = servers::pool(database, 1, Purpose::Shop)?.get().await?;
     Ok(relay::refused_events(&mut connection).await?.0)

@@ -6,7 +6,7 @@ use store::{LatePaymentRule, Mode};
 
 use crate::settings::{LatePaymentSettings, RetentionSettings};
 
-/// Number of settled orders from which their retention is mentioned.
+/// Number of settled orders from which a note suggests setting `OVERDUE_KEEP_ORDERS`.
 const MANY_ORDERS: i64 = 1_000_000;
 
 /// Returns the notes about a database. Errors are ignored, because `database.rs` reports them as findings.

@@ -7,7 +7,8 @@ use mysql::{ShopDatabase, ShopFault};
 use order::LatePayments;
 use remote::{CallFault, Feature, ShopService};
 
-/// Maximum difference between the clocks of this machine and of the service. Deadlines count by the latter.
+/// Maximum difference between the clocks of this machine and of the shop's service. The service's clock matters because
+/// deadlines are compared with it.
 const SKEW_MAX: time::Duration = time::Duration::seconds(5);
 
 /// Examines a database with the shop's orders.
@@ -53,7 +54,7 @@ pub(super) async fn examine_service(service: &ShopService, reminds: bool, late_p
         findings.push(Finding::new(&object, "lacks the feature `revive`, so late payments are refunded", advice));
     }
     let skew = service.skew(&described);
-    // The service read its clock at some moment during the call.
+    // The duration of the call is allowed in addition, because the service read its clock at any moment during it.
     if skew.abs() > SKEW_MAX + started.elapsed() {
         let problem = format!("has a clock that differs from this machine's by {} s", skew.whole_seconds());
         let advice = "synchronize both clocks by NTP, because deadlines are compared with the service's clock";

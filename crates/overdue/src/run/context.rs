@@ -98,7 +98,8 @@ impl<'a> Context<'a> {
         self.settings.mode.mode()
     }
 
-    /// Returns the order store for the mode of this process. During a watch, `watching` creates it.
+    /// Returns the order store: the real one if this process closes orders, and during a watch the one that the
+    /// constructor `watching` creates, which only records decisions.
     pub(super) fn store(&self, client: &Client, watching: fn(OrderReader) -> WatchingStore) -> Arc<dyn OrderStore> {
         match self.mode() {
             Mode::Closing => self.orders.store(client),
@@ -116,6 +117,8 @@ impl<'a> Context<'a> {
     }
 }
 
+/// Returns true if the process runs this role: because `--only` names it, or, without `--only`, because the settings
+/// have what the role needs.
 fn is_wanted(role: Role, only: &[Role], settings: &RoleSettings, http: &HttpSettings) -> bool {
     match (only, role) {
         ([], Role::Api | Role::Console) => http.listen.is_some(),

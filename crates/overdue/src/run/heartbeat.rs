@@ -57,7 +57,7 @@ impl HeartbeatWriter {
         while stop.run_until_cancelled(tokio::time::sleep(HEARTBEAT_EVERY)).await.is_some() {
             self.store().await;
         }
-        // Work done since the last heartbeat counts, too.
+        // A last heartbeat stores the work that was done since the previous one.
         self.store().await;
         let _ = self.processes.remove(&self.id).await;
     }
@@ -72,6 +72,7 @@ impl HeartbeatWriter {
             }
             Err(error) => {
                 if let Some(worker) = &self.source.metrics.worker {
+                    // `take_lateness` has reset the figures. They are put back, so that the next heartbeat has them.
                     worker.restore_lateness(&late);
                 }
                 if let Some(more) = self.warnings.lets_through("beat") {
@@ -104,6 +105,7 @@ impl HeartbeatWriter {
         }
     }
 
+    /// Makes an open circuit breaker send a probe now, unless an earlier heartbeat has returned the same request.
     fn probe(&mut self, probe: ProbeRequest) {
         let ProbeRequest { target, name, requested_at } = probe;
         if self.probed.insert((target, name.clone()), requested_at) == Some(requested_at) {

@@ -71,7 +71,8 @@ pub(super) fn serve(
     let tidying = orders.as_ref().map(|orders| api::delete_old_responses(orders.pool.clone(), shutdown.clone()));
     let router = api::router(health, orders, console);
     Ok(async move {
-        // The sampler never ends, so the side work lasts as long as the server.
+        // The sampler and the deletion of old API responses run beside the server, and are dropped when it ends. The
+        // second branch never completes, because the sampler runs for ever.
         tokio::select! {
             () = api::serve(port.listener, router, shutdown) => {}
             _ = async { tokio::join!(sampler.run(samples), OptionFuture::from(tidying)) } => {}
@@ -81,8 +82,8 @@ pub(super) fn serve(
     })
 }
 
-/// The reasons why this process may be unable to settle orders or to serve requests, each checked when its health is
-/// queried.
+/// Returns the checks of `/readyz`. Each returns a reason if the process cannot settle orders, fire timers or serve
+/// requests now.
 fn readiness_checks(stores: Option<Stores>, orders: Option<&OrderService>) -> Vec<ReadinessCheck> {
     let mut checks: Vec<ReadinessCheck> = Vec::new();
     if let Some(Stores { orders, timers, .. }) = stores {

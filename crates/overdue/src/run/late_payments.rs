@@ -1,5 +1,6 @@
-//! Agreement of all processes that settle orders on the rule for late payments. A process that starts alone registers
-//! its own.
+//! All processes that settle orders must use the same rule for late payments, which is stored in the database. `agree`
+//! runs at the start, and stores the rule of this process if no process runs with another one. `follow` then detects
+//! later changes.
 
 use std::time::Duration;
 
@@ -34,8 +35,9 @@ pub(super) async fn agree(client: &Client, settings: LatePaymentSettings) -> Res
     }
 }
 
-/// Fails as soon as another process has registered another rule, which happens if both start at the same time. A rule
-/// that an operator has set applies without a restart.
+/// Reads the stored rule every five seconds. Fails if another process has stored a different rule, which happens if
+/// both start at the same time. A rule from `overdue late-payments` only causes a warning, because it applies to
+/// running processes without a restart.
 pub(super) async fn follow(
     client: Client,
     settings: LatePaymentSettings,
@@ -43,7 +45,7 @@ pub(super) async fn follow(
 ) -> Result<(), Failure> {
     let mut known = settings.rule();
     while shutdown.run_until_cancelled(tokio::time::sleep(COMPARE_EVERY)).await.is_some() {
-        // Other tasks report a database that does not answer.
+        // Errors are ignored here, because other tasks report a database that does not respond.
         match shutdown.run_until_cancelled(LatePaymentRule::registered(&client)).await {
             Some(Ok((rule, RuleOrigin::Process))) if rule != known => {
                 return Err(conflict(settings, "another process", rule));

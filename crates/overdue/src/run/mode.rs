@@ -1,4 +1,6 @@
-//! Agreement of all processes on whether the deployment watches or closes. The first process that starts decides.
+//! All processes must have the same mode, watching or closing, which is stored in the database. A starting process
+//! changes the stored mode to its own (`enter`), but only if no process runs in the other mode. `follow` ends a running
+//! process whose mode differs from the stored one.
 
 use std::time::Duration;
 
@@ -21,7 +23,8 @@ pub(super) async fn refuse_other_mode(client: &Client, mode: Mode, grace: Durati
 /// Switches the deployment to this mode, unless it has it.
 pub(super) async fn enter(client: &Client, mode: Mode) -> Result<(), Failure> {
     while Mode::of(client).await? != mode {
-        // After an outage of the database, no process has a recent heartbeat, although they may all be running.
+        // Silent processes get the time `SILENT_AFTER` to send a heartbeat, because after an outage of the database
+        // none has a recent one, although all may be running.
         refuse_other_mode(client, mode, SILENT_AFTER).await?;
         if store::switch_mode(client, mode, SILENT_AFTER).await?
             && let Some(period) = store::watch_period(client).await?.filter(|_| mode == Mode::Closing)
@@ -39,10 +42,11 @@ pub(super) async fn enter(client: &Client, mode: Mode) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Fails as soon as the deployment has another mode. That happens to a process that was cut off during the switch.
+/// Fails as soon as the stored mode differs from `mode`. This happens if the process could not reach the database for a
+/// while, so that another process took it for stopped and changed the mode.
 pub(super) async fn follow(client: Client, mode: Mode, shutdown: CancellationToken) -> Result<(), Failure> {
     while shutdown.run_until_cancelled(tokio::time::sleep(COMPARE_EVERY)).await.is_some() {
-        // Other tasks report a database that does not answer.
+        // Errors are ignored here, because other tasks report a database that does not respond.
         if let Some(Ok(present)) = shutdown.run_until_cancelled(Mode::of(&client)).await
             && present != mode
         {

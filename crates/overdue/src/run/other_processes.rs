@@ -10,19 +10,19 @@ use store::{ProcessRow, Processes, StoreError};
 const READ_EVERY: Duration = Duration::from_millis(500);
 
 /// Returns the name of a running process that prevents a change of the setting, or `None`. `differs` returns true while
-/// the database has another value than this process, and `counts` selects the processes that use the setting. The row
-/// of a killed process stays, so only a new heartbeat proves that a process runs. The search ends when no heartbeat is
-/// recent and the time `grace` has passed.
+/// the database has another value than this process, and `uses_setting` selects the processes that matter. The row of a
+/// killed process stays, so only a heartbeat that arrives during the search proves that a process runs. The search ends
+/// with `None` when no heartbeat is recent and the time `grace` has passed.
 pub(super) async fn conflicting_process<F: Future<Output = Result<bool, StoreError>>>(
     client: &Client,
     grace: Duration,
-    counts: fn(&ProcessRow) -> bool,
+    uses_setting: fn(&ProcessRow) -> bool,
     differs: impl Fn() -> F,
 ) -> Result<Option<String>, StoreError> {
     let (processes, begun) = (Processes::new(client.clone()), Instant::now());
     let mut before: Option<Vec<ProcessRow>> = None;
     while differs().await? {
-        let rows: Vec<ProcessRow> = processes.all().await?.into_iter().filter(counts).collect();
+        let rows: Vec<ProcessRow> = processes.all().await?.into_iter().filter(uses_setting).collect();
         if rows.is_empty() || rows.iter().all(ProcessRow::is_silent) && begun.elapsed() >= grace {
             break;
         }
@@ -32,7 +32,8 @@ pub(super) async fn conflicting_process<F: Future<Output = Result<bool, StoreErr
         });
         let is_same =
             |row: &ProcessRow, old: &ProcessRow| (&row.heartbeat.id, row.seen_at) == (&old.heartbeat.id, old.seen_at);
-        // The heartbeat may also be that of a process which has just made the same change.
+        // `differs` is called again, because the new heartbeat may come from a process that has just stored the same
+        // value as this process wants.
         if let Some(row) = rows.iter().find(|row| !before.iter().any(|old| is_same(row, old)))
             && differs().await?
         {

@@ -1,3 +1,6 @@
+//! The HTTP port of a process. It is bound before any server is contacted, so that health checks get a response during
+//! the start. `http.rs` serves it afterwards.
+
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 
@@ -74,7 +77,8 @@ impl Port {
     }
 }
 
-/// Opens the port, and returns its address. Looking for a free port beforehand would let another process take it.
+/// Opens the port, and returns its address. If that fails and `allows_other_port` is true, binds port 0, so that the
+/// system chooses a free one. Searching for a free port first would let another process take it before the bind.
 async fn listen(address: SocketAddr, allows_other_port: bool) -> io::Result<(Listener, SocketAddr)> {
     let listener = match Listener::bind(address).await {
         Err(_) if allows_other_port => Listener::bind(SocketAddr::new(address.ip(), 0)).await?,

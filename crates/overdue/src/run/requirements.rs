@@ -49,7 +49,8 @@ pub(super) async fn check_servers(
         let requirements = BrokerRequirements { broker, topology, database: database.clone(), is_worker };
         unchecked = (!requirements.are_met_soon(shutdown).await?).then_some(requirements);
     }
-    // A watch ends only for a process that meets all requirements.
+    // Entering the mode `Closing` ends a watch for the whole deployment. It comes last, so that a process that fails
+    // one of the checks above leaves the watch as it is.
     if context.mode() == Mode::Closing {
         let client = servers::single_client(database)?;
         retry_during_outage(shutdown, || mode::enter(&client, Mode::Closing), show).await?;
@@ -57,9 +58,9 @@ pub(super) async fn check_servers(
     Ok((relay_pool, unchecked))
 }
 
-/// Checks that the database has the schema and the columns, and that the other processes have registered no other
-/// services than this one uses. Every process checks the schema over the relay's pool, which is returned, so that the
-/// relay finds a connection there.
+/// Checks that the database has the schema and the columns, and that this process agrees with the others on the mode,
+/// the location of orders, the gateways, the rule for late payments and the endpoints. Returns the relay's pool. The
+/// schema is checked over that pool, so that a relay starts with an open connection.
 async fn check_database(context: &Context<'_>) -> Result<SqlxPool, Failure> {
     let (settings, settles) = (context.settings, context.settles());
     let relay_pool = servers::migrated_pool(&settings.database, Relay::CONNECTIONS, Purpose::Relay).await?;
@@ -87,8 +88,8 @@ async fn check_database(context: &Context<'_>) -> Result<SqlxPool, Failure> {
 }
 
 impl BrokerRequirements {
-    /// Returns true if the broker meets the requirements, and false if it is unavailable, or slower than a start may
-    /// be.
+    /// Returns true if the broker meets the requirements, and false if it is unavailable or the check takes longer than
+    /// `FIRST_CHECK_MAX`. Fails if the broker responds and does not meet them.
     async fn are_met_soon(&self, shutdown: &CancellationToken) -> Result<bool, Failure> {
         tokio::select! {
             checked = self.check() => match checked {

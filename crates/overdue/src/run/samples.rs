@@ -31,7 +31,8 @@ pub(super) struct Samples {
     pools: Vec<(&'static str, PoolProbe)>,
 }
 
-/// The latest result of each query; `None` if the server did not answer, because an old figure would hide that.
+/// The latest result of each query. If a server does not respond, its figures are removed, because old figures would
+/// hide the outage. `failures` counts the rounds in which a query failed.
 #[derive(Default)]
 struct Latest {
     backlog: Option<Backlog>,
@@ -44,6 +45,7 @@ struct Latest {
 /// Name, help text and value of a gauge that counts rows.
 type Count = (&'static str, &'static str, Option<i64>);
 
+/// Function that returns the current state of a connection pool.
 type PoolProbe = Arc<dyn Fn() -> PoolState + Send + Sync>;
 
 type Labels = Vec<(&'static str, String)>;

@@ -1,5 +1,5 @@
-//! Waits for servers that are unavailable when a process starts. A supervisor that restarted the process instead would
-//! wait longer each time, and Kubernetes up to five minutes.
+//! Waits for servers that are unavailable when a process starts. The process waits instead of exiting, because a
+//! supervisor delays each restart longer than the one before; Kubernetes waits up to five minutes.
 
 use std::time::Duration;
 
@@ -10,12 +10,12 @@ use tokio_util::sync::CancellationToken;
 
 use crate::failure::Failure;
 
-/// Time after which the port responds although the process has not started. Requests that arrive earlier wait for the
-/// start, which usually takes less.
+/// Time after which the HTTP port of a process that is still starting responds with "not ready". Requests that arrive
+/// earlier wait for the end of the start, which usually takes less time.
 const SILENCE_MAX: Duration = Duration::from_secs(1);
 
-/// Calls `connect` until the server can be used, or something has to be changed first. `report` receives each failure
-/// before the next attempt. Fails with [`Failure::stopped`] if the process is to stop.
+/// Calls `connect` until it succeeds, or fails for another reason than an outage, such as a wrong setting. `report`
+/// receives each outage before the next attempt. Fails with [`Failure::stopped`] if the process is to stop.
 pub(super) async fn retry_during_outage<T, F: Future<Output = Result<T, Failure>>>(
     shutdown: &CancellationToken,
     connect: impl Fn() -> F,
@@ -37,8 +37,8 @@ pub(super) async fn retry_during_outage<T, F: Future<Output = Result<T, Failure>
     shutdown.run_until_cancelled(attempts).await.unwrap_or_else(|| Err(Failure::stopped()))
 }
 
-/// Runs `start`. If that takes long, the port responds meanwhile that the process is alive, but not ready. `start` may
-/// set the reason.
+/// Runs `start`. If it takes longer than `SILENCE_MAX`, the HTTP port responds meanwhile that the process is alive, but
+/// not ready. The response includes a reason, which `start` can replace through the sender that it receives.
 pub(super) async fn respond_during<T>(
     listener: Option<&Listener>,
     start: impl AsyncFnOnce(&watch::Sender<String>) -> T,

@@ -36,8 +36,11 @@ impl Stores {
     }
 
     /// Opens the stores of the HTTP API. They have connections of their own, so that many requests cannot take those of
-    /// the worker. They share the history of failures with the stores of `worker`.
+    /// the worker. If the process also has the stores of a `worker`, both share one history of failures, which decides
+    /// whether an order or the database is at fault.
     pub(super) fn of_api(context: &mut Context<'_>, worker: Option<&Self>) -> Result<Self, Failure> {
+        // `passive` is the name of this pool in the metrics: the API settles an overdue order only when a client
+        // requests it (`PassiveClose`).
         let client = client(context, REQUEST_CONNECTIONS, "passive")?;
         let (orders, timers) = (context.store(&client, WatchingStore::new), Timers::new(client.clone()));
         let (orders, timers) = match worker {
@@ -60,16 +63,18 @@ fn worker_connections(context: &Context<'_>) -> usize {
     let shards = context.lanes.shards().count();
     let pipelines: usize =
         [pipelines, gateway_pipelines, timer_pipelines].map(|count| count.max(shards) + shards).iter().sum();
-    // The three parts of the search for orders in tables of the shop need one each.
+    // The search for orders in the shop's tables runs three loops (`remote/src/search`), each with one connection.
     let search = if matches!(context.orders, OrderLocation::ShopTables(..)) { 3 } else { 0 };
-    // A watch needs one connection for its lists, and one for its readings.
+    // During a watch, two loops need one connection each (`watch/src/follower.rs`): one lists the pending orders, and
+    // the other reloads overdue ones.
     let watch = if context.mode() == Mode::Watching { 2 } else { 0 };
-    // Refunds, parked messages and commands need one each. The sweep queries gateways beside its rounds.
+    // Besides its pipelines, the worker needs three connections: for refunds, parked messages and commands. The sweep
+    // needs two: one for its rounds, and one for the queries to gateways that run at the same time.
     let needs = [(Role::Worker, pipelines + 3), (Role::Sweep, 2 + search + watch)];
     needs.iter().filter(|(role, _)| context.runs(*role)).map(|(_, count)| count).sum()
 }
 
-/// Connections for settling orders, which metrics show under this name.
+/// Returns a pool of connections for settling orders, and adds it to the metrics under `name`.
 fn client(context: &mut Context<'_>, connections: usize, name: &'static str) -> Result<Client, Failure> {
     let client = servers::client(&context.settings.database, connections, Purpose::Settle)?;
     let counted = client.clone();

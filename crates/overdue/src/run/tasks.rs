@@ -8,7 +8,7 @@ use crate::failure::Failure;
 /// The tasks of the roles. The process runs until all of them have ended, or one fails.
 pub(super) struct Tasks {
     running: JoinSet<Result<(), Failure>>,
-    /// Cancelled as a signal that the broker has passed its checks.
+    /// Token that serves as a flag: it is cancelled when RabbitMQ has passed the checks at the start of the process.
     is_broker_checked: CancellationToken,
     shutdown: CancellationToken,
 }

@@ -14,7 +14,8 @@ pub(crate) struct AuthoritySettings {
 }
 
 impl AuthoritySettings {
-    /// Makes this process trust the authorities of the file, and returns the reasons why others in it cannot be used.
+    /// Makes this process trust the certificate authorities in `--ca-file`. Certificates in the file that cannot be
+    /// used are skipped, and the reason for each is returned.
     pub(crate) fn install(&self) -> Result<Vec<String>, Failure> {
         let Some(file) = &self.ca_file else { return Ok(Vec::new()) };
         let unusable =

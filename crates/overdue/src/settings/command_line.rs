@@ -1,4 +1,6 @@
-//! Parser of the command line and of the environment variables that stand in for flags.
+//! Parser of the command line and of the environment variables that stand in for flags. It wraps clap to add three
+//! things: values of variables are trimmed, errors name the variable and hide passwords, and secrets that were passed
+//! as flags are reported. An argument counts as a secret if it has `hide_env_values`.
 
 use std::env::var_os;
 use std::ffi::{OsStr, OsString};
@@ -41,8 +43,8 @@ pub(crate) fn defaults<T: Args>() -> Result<T, Failure> {
     parse_flags(Vec::new()).map_err(Failure::settings)
 }
 
-/// Returns true if the log is to be JSON, as far as that is known from arguments that cannot be parsed and from the
-/// variable for it.
+/// Returns true if the log format is JSON, so that a parse error must be printed as JSON too. It searches the raw
+/// arguments for `--log-format`, because clap has rejected them. `variable` is the value of `OVERDUE_LOG_FORMAT`.
 fn wants_json(arguments: &[OsString], variable: Option<OsString>) -> bool {
     let texts: Vec<_> = arguments.iter().map(|argument| argument.to_string_lossy()).collect();
     let flag = texts.iter().enumerate().find_map(|(position, text)| match text.strip_prefix("--log-format")? {
@@ -99,7 +101,8 @@ fn exposed_flags(command: &Command, matches: &ArgMatches) -> Vec<String> {
 }
 
 /// Treats empty variables as unset, and removes line ends, blanks and quotes around the values of the others, because
-/// files of variables and secrets of clusters add them. Secrets stay unchanged.
+/// `.env` files and Kubernetes secrets often add them. Values of secret arguments stay unchanged. `variable` reads the
+/// environment.
 fn with_trimmed_variables(command: Command, variable: &dyn Fn(&OsStr) -> Option<OsString>) -> Command {
     let command = command.mut_args(|argument| {
         let Some(value) = argument.get_env().and_then(variable) else { return argument };
@@ -114,7 +117,9 @@ fn with_trimmed_variables(command: Command, variable: &dyn Fn(&OsStr) -> Option<
         } else if bare == text || bare.is_empty() || argument.is_hide_env_values_set() {
             argument
         } else {
-            // clap needs a static text; the process parses its command line only once.
+            // clap would read the untrimmed variable, so the variable is detached and the trimmed value becomes the
+            // default. A default must be a static text; leaking it is harmless, because the process parses its command
+            // line only once.
             let bare: &'static str = bare.leak();
             argument.env(Resettable::Reset).required(false).default_value(bare)
         }
@@ -122,8 +127,8 @@ fn with_trimmed_variables(command: Command, variable: &dyn Fn(&OsStr) -> Option<
     command.mut_subcommands(|command| with_trimmed_variables(command, variable))
 }
 
-/// Returns the arguments whose values come from variables, as errors of clap write them, with the names of the
-/// variables.
+/// Returns a pair for each argument whose value comes from a variable: the argument as clap writes it in errors
+/// (`--listen <ADDRESS:PORT>`), and the name of the variable.
 fn arguments_from_variables(command: &Command, arguments: &[OsString]) -> Vec<(String, String)> {
     let is_on_command_line = |argument: &Arg| {
         let flag = |text: &OsString| text.to_string_lossy().split('=').next().map(str::to_owned);

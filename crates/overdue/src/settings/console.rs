@@ -14,7 +14,7 @@ pub(crate) struct ConsoleSettings {
     #[arg(long, variable = env::OVERDUE_CONSOLE_USERS_FILE, value_name = "FILE")]
     console_users_file: Option<PathBuf>,
     #[arg(long, variable = env::OVERDUE_CONSOLE_TRUST_HEADER, value_name = "HEADER=ADDRESS,...")]
-    #[arg(value_parser = trusted)]
+    #[arg(value_parser = trusted_proxy)]
     console_trust_header: Option<TrustedProxy>,
 }
 
@@ -30,7 +30,8 @@ impl ConsoleSettings {
     }
 }
 
-fn trusted(text: &str) -> Result<TrustedProxy, String> {
+/// Parses `HEADER=ADDRESS,...`: the header in which a proxy names the authenticated user, and the proxy's addresses.
+fn trusted_proxy(text: &str) -> Result<TrustedProxy, String> {
     let (header, addresses) =
         text.split_once('=').ok_or("use the form HEADER=ADDRESS,..., such as X-Forwarded-User=10.0.0.5")?;
     let header = header.trim().parse().map_err(|_| format!("{header:?} is not a valid header name"))?;
@@ -47,11 +48,11 @@ mod tests {
 
     #[test]
     fn a_trusted_proxy_is_a_header_and_addresses() {
-        let both = trusted("X-Forwarded-User=10.0.0.5, ::ffff:10.0.0.6").unwrap();
+        let both = trusted_proxy("X-Forwarded-User=10.0.0.5, ::ffff:10.0.0.6").unwrap();
         assert_eq!(both.header, "x-forwarded-user");
         assert_eq!(both.addresses, ["10.0.0.5".parse::<IpAddr>().unwrap(), "10.0.0.6".parse().unwrap()]);
         for bad in ["X-User", "=10.0.0.5", "X User=10.0.0.5", "X-User=", "X-User=10.0.0.0/8", "X-User=proxy.local"] {
-            assert!(trusted(bad).is_err(), "{bad}");
+            assert!(trusted_proxy(bad).is_err(), "{bad}");
         }
     }
 }

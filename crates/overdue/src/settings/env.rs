@@ -1,5 +1,6 @@
-//! All environment variables of the program. The comment of a variable is also the help text of its flag. Its type and
-//! its default stand at the flag, and a test checks that messages and pages name only these variables.
+//! All environment variables of the program. The doc comment of a variable is also the help text of its flag. Types and
+//! defaults are declared with the flags, in the other files of this folder. A test checks that error messages and
+//! documents name only these variables.
 
 use std::fmt;
 
@@ -217,10 +218,11 @@ variables! {
     OVERDUE_HTTP_GATEWAY_OLD_SECRET_FILE,
 }
 
-/// Beginning of all variables.
+/// Prefix of the names of all variables.
 pub(crate) const PREFIX: &str = "OVERDUE_";
 
-/// Beginning that replaces [`PREFIX`] in the variables of a previous account at a payment gateway.
+/// Prefix that replaces [`PREFIX`] in the variables of a previous account at a payment gateway
+/// (`previous_accounts.rs`).
 pub(crate) const PREVIOUS_PREFIX: &str = "OVERDUE_PREVIOUS_";
 
 /// Variables without an effect, which deployments may still set. `overdue run` warns about them.

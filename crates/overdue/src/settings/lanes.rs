@@ -20,8 +20,9 @@ pub(crate) struct LaneSettings {
 enum PaymentTimeout {
     /// A timeout, which gets a lane.
     Lane(Lane),
-    /// The word `few`: Overdue's own messages use only the lane lengths that other publishers have, for a RabbitMQ that
-    /// allows few queues.
+    /// The word `few`, for a RabbitMQ that allows few queues. Overdue normally has additional lanes for its own
+    /// messages (`Lanes::ours`); with `few`, it uses only the lengths of the lanes for foreign publishers
+    /// (`Lanes::foreign`).
     FewLanes,
 }
 

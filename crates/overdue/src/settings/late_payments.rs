@@ -35,7 +35,8 @@ impl std::fmt::Display for LatePaymentSettings {
     }
 }
 
-/// Parses the time within which late payments are accepted, to the millisecond, as the database returns it.
+/// Parses the time within which late payments are accepted. It is truncated to milliseconds, so that it equals the
+/// value that is read back from the database.
 pub(crate) fn grace(text: &str) -> Result<HumanDuration, String> {
     let time = positive(text)?.0;
     if time > Duration::from_hours(24 * 366) {

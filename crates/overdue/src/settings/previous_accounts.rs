@@ -1,5 +1,6 @@
-//! Settings of accounts at payment gateways that were replaced, or are to be. They are those of the present accounts,
-//! with `previous` in front: `--previous-wechat-mchid`, `OVERDUE_PREVIOUS_WECHAT_MCHID`.
+//! Settings of a merchant's previous accounts at payment gateways, which are needed while the shop moves to new
+//! accounts. Their flags and variables are generated from those of `AccountSettings` by adding `previous`:
+//! `--previous-wechat-mchid`, `OVERDUE_PREVIOUS_WECHAT_MCHID`.
 
 use std::ffi::OsString;
 
@@ -9,7 +10,8 @@ use super::command_line::parse_flags;
 use super::env::{PREFIX, PREVIOUS_PREFIX};
 use super::gateway_accounts::AccountSettings;
 
-/// Settings of the previous accounts. Their trades are queried there until they have ended.
+/// Settings of the previous accounts. A trade that began under a previous account is queried with that account until
+/// the trade has ended.
 #[derive(Debug, Clone)]
 pub(crate) struct PreviousAccounts(pub(crate) AccountSettings);
 
@@ -18,7 +20,7 @@ pub(crate) fn with_previous_names(message: &str) -> String {
     message.replace(PREFIX, PREVIOUS_PREFIX)
 }
 
-fn arguments() -> Command {
+fn account_arguments() -> Command {
     AccountSettings::augment_args(Command::new("accounts"))
 }
 
@@ -37,7 +39,7 @@ impl Args for PreviousAccounts {
                 None => renamed,
             }
         };
-        command.args(arguments().get_arguments().map(previous))
+        command.args(account_arguments().get_arguments().map(previous))
     }
 
     fn augment_args_for_update(command: Command) -> Command {
@@ -46,10 +48,11 @@ impl Args for PreviousAccounts {
 }
 
 impl FromArgMatches for PreviousAccounts {
-    /// Parses the values again, as those of present accounts.
+    /// Rebuilds the `--previous-…` values as flags without that prefix, and parses these with the parser of
+    /// `AccountSettings`.
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, Error> {
         let mut values: Vec<OsString> = Vec::new();
-        for argument in arguments().get_arguments() {
+        for argument in account_arguments().get_arguments() {
             for value in matches.get_raw(&previous_id(argument)).into_iter().flatten() {
                 let mut text = OsString::from(format!("--{}=", argument.get_long().unwrap_or_default()));
                 text.push(value);

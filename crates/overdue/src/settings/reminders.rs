@@ -25,7 +25,7 @@ fn reminder_time(text: &str) -> Result<HumanDuration, String> {
     ReminderTimes::new([time.0]).map(|_| time).map_err(|error| error.to_string())
 }
 
-/// Parses the times of one order: `none`, or durations separated by commas.
+/// Parses the reminder times of a single order: `none`, or durations separated by commas.
 pub(crate) fn reminder_times(text: &str) -> Result<ReminderTimes, String> {
     if text.trim().eq_ignore_ascii_case("none") {
         return Ok(ReminderTimes::default());

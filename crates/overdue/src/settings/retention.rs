@@ -13,7 +13,7 @@ pub(crate) struct RetentionSettings {
 }
 
 /// Parses the time for which settled orders are kept. The minimum is a day, because gateways repeat notifications for
-/// that long. It also rejects `3m`, which means minutes and not months.
+/// that long. The minimum also catches `3m`, which a user may write for three months but means three minutes.
 fn retention(text: &str) -> Result<HumanDuration, String> {
     let advice = "write it like `90days`, `6months` or `2years`, or leave it unset to keep orders for ever";
     let time = duration(text).map_err(|error| format!("{error}; {advice}"))?;

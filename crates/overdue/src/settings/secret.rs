@@ -8,8 +8,8 @@ use secrecy::{ExposeSecret, SecretString};
 use super::env::Variable;
 use crate::failure::Failure;
 
-/// Returns the secret, or the content of the file that holds it, without a final line end. Errors name `variables`:
-/// that of the secret, and that of its file.
+/// Returns the secret, or the content of the file that holds it, without a final line end. The last argument has the
+/// variables of the secret and of its file, for error messages.
 pub(super) fn value_or_file(
     value: &Option<SecretString>,
     file: &Option<PathBuf>,

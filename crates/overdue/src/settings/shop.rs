@@ -58,7 +58,7 @@ impl ShopDatabaseSettings {
         Self { shop_database_url: Some(url.into()), shop_database_url_file: None }
     }
 
-    /// Returns the URL, or `None` if the shop's file has it.
+    /// Returns the URL, or `None` if neither flag nor variable sets it. The URL in the shop file applies then.
     pub(crate) fn url(&self) -> Result<Option<ShopUrl>, Failure> {
         let variables = [env::OVERDUE_SHOP_DATABASE_URL, env::OVERDUE_SHOP_DATABASE_URL_FILE];
         let url = value_or_file(&self.shop_database_url, &self.shop_database_url_file, variables)?.map(bare_url);
@@ -73,7 +73,7 @@ impl ShopSettings {
         Ok(Self { shop_file: Some(file), database, ..defaults()? })
     }
 
-    /// Returns the orders in the shop's database, or `None` if no shop file is set.
+    /// Returns the shop's database as the shop file describes it, or `None` if no shop file is set.
     pub(crate) fn tables(&self) -> Result<Option<ShopDatabase>, Failure> {
         let Some(file) = &self.shop_file else { return Ok(None) };
         if self.shop_url.is_some() {
@@ -81,6 +81,7 @@ impl ShopSettings {
                 "OVERDUE_SHOP_FILE and OVERDUE_SHOP_URL are both set: orders are either in a database or in a service";
             return Err(Failure::settings(both));
         }
+        // `read_again` reads the URL's file anew, so that a changed password takes effect without a restart.
         let settings = self.database.clone();
         let read_again: ReadUrl = Arc::new(move || settings.url().ok()?);
         let file = ShopFile::read(file).map_err(Failure::settings)?;
@@ -88,7 +89,7 @@ impl ShopSettings {
         database.map(Some).map_err(Failure::settings)
     }
 
-    /// Returns the settings of the shop's service, or `None` if orders are in the database.
+    /// Returns the settings of the shop's order service, or `None` if no such service is set.
     pub(crate) fn service(&self) -> Result<Option<ShopServiceSettings>, Failure> {
         let (url, secret) = match (&self.shop_url, self.secret()?) {
             (None, None) => return Ok(None),
@@ -101,7 +102,8 @@ impl ShopSettings {
         self.service_at(service_url(url, env::OVERDUE_SHOP_URL)?, secret).map(Some)
     }
 
-    /// Returns the settings of the service that records payments, which the file of the shop names.
+    /// Returns the settings of the HTTP service to which Overdue reports the payments of orders in the shop's tables.
+    /// `url` comes from the section `payment` of the shop file.
     pub(crate) fn payment_service(&self, url: &str) -> Result<ShopServiceSettings, Failure> {
         const NAME: &str = "`url` under `payment` in the shop file";
         let parsed = url.parse().map_err(|error| Failure::settings(format!("{NAME} is not valid: {error}")))?;

@@ -60,6 +60,7 @@ pub(super) fn groups() -> Vec<Group> {
     vec![Group { kind: "Body", tests }]
 }
 
+/// Returns the test for a body: the order IDs that `read_body` finds in it, or the reason for which it is parked.
 fn test(comment: &str, body: &[u8], encoding: &str, field: &str) -> Test {
     let fields = field.parse::<IdFields>().unwrap_or_default();
     let mut test = json!({ "base64": BASE64.encode(body) });

@@ -32,6 +32,7 @@ pub(super) fn groups() -> Vec<Group> {
     let receipt = Receipt { transaction_id: "4200".to_owned(), paid_at: None, amount, combined: false };
     let refunded = Verdict::needs_operator(ParkReason::RefundedAtGateway, "refunded".to_owned());
     let not_found = Verdict::NotFoundYet(DEADLINE + Duration::seconds(30));
+    // Each entry has the value of the vector's field `gateway`, a part of its comment, and the gateway's verdict.
     let answers = [
         ("none", "no gateway", None),
         ("not_asked", "its gateway was not queried", None),

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-/// Test: its comment, true if its input is valid, and the fields with input and output.
+/// One test vector: its comment, whether its input is valid, and a JSON object with its input and expected output.
 pub(super) type Test = (String, bool, Value);
 
 /// Tests of one kind.

@@ -12,14 +12,15 @@ pub(super) fn groups() -> Vec<Group> {
     let ids = ["842317", "#1001", "SO/2024/001", "订单-1", "🛒", "SO 2024 001", "9f1c2b6e-9a53-4f0e-8d57-3f0a8f6f2c11"];
     let mut shards = Vec::new();
     for count in [1, 2, 4, 16] {
-        let Ok(of) = Shards::new(count) else { continue };
+        let Ok(set) = Shards::new(count) else { continue };
         for id in ids {
-            let fields = json!({ "id": id, "shards": count, "shard": of.iter().position(|shard| shard == of.of(id)) });
+            let fields = json!({ "id": id, "shards": count, "shard": set.iter().position(|each| each == set.of(id)) });
             shards.push((format!("CRC-32 of the ID modulo {count}"), true, fields));
         }
     }
     let lanes = Lanes::standard(&[]);
     let hop = |remaining_ms: u64| {
+        // The lane `now` stands for no lane: the message goes straight to the due queue.
         let mut fields = json!({ "remaining_ms": remaining_ms, "margin_ms": 10_000, "lane": "now" });
         if let Hop::Lane { lane, wait_ms } = lanes.choose(Duration::from_millis(remaining_ms)) {
             fields["lane"] = json!(lane.to_string());

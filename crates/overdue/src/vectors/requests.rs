@@ -23,10 +23,10 @@ pub(super) fn groups() -> Vec<Group> {
     let closing = json!({ "operator_type": "merchant", "operator": "alice", "reason": "out of stock" });
     let close = |key| post("/orders/V-1/close", key, closing.clone());
     let get = |path: &str| json!({ "method": "GET", "path": path });
-    let first = create(Some("k-1"), order("V-1", 2));
+    let first_order = create(Some("k-1"), order("V-1", 2));
     let cases = [
-        ("an order", first.clone(), Success(201)),
-        ("the same request again: the same response, and no second order", first, Replayed(201)),
+        ("an order", first_order.clone(), Success(201)),
+        ("the same request again: the same response, and no second order", first_order, Replayed(201)),
         ("another request under the same key", create(Some("k-1"), order("V-2", 2)), Problem(IdempotencyKeyReused)),
         ("the same order under another key", create(Some("k-2"), order("V-1", 2)), Problem(OrderExists)),
         ("an ID with Chinese characters, a slash and a space", create(Some("k-3"), order("订单/V 3", 1)), Success(201)),

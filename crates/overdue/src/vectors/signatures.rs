@@ -1,5 +1,7 @@
-//! Test vectors of `docs/vectors/signatures.json`: valid and invalid signatures of calls and webhooks. `first` is the
-//! first line of the signed text (see `signed::hmac_signature`).
+//! Test vectors of `docs/vectors/signatures.json`: valid and invalid signatures of calls and webhooks.
+//!
+//! The JSON field `first` is the first line of the signed text (`signed::hmac_signature`): `METHOD /path` for a
+//! request, the HTTP status and the request's nonce for a response, and `NOTIFICATION` for a notification.
 
 use secrecy::SecretString;
 use serde_json::{Value, json};
@@ -22,11 +24,11 @@ pub(super) fn groups() -> Vec<Group> {
 
 /// Returns signatures between Overdue and payment services or order services.
 fn calls() -> Vec<Test> {
-    let signed = |first: &str, nonce: &str, body: &str| {
+    let signed = |first_line: &str, nonce: &str, body: &str| {
         let timestamp = NOW.to_string();
         json!({
-            "secret": SECRET, "first": first, "timestamp": timestamp, "nonce": nonce, "body": body, "now": NOW,
-            "signature": hmac_signature(SECRET.as_bytes(), first, &timestamp, nonce, body.as_bytes()),
+            "secret": SECRET, "first": first_line, "timestamp": timestamp, "nonce": nonce, "body": body, "now": NOW,
+            "signature": hmac_signature(SECRET.as_bytes(), first_line, &timestamp, nonce, body.as_bytes()),
         })
     };
     let (body, status, other_nonce) = (r#"{"ids":["订单-1"]}"#, format!("207 {NONCE}"), "0".repeat(32));

@@ -9,7 +9,7 @@ use crate::gateway::shortened;
 pub(super) fn trade_state(name: &str) -> TradeState {
     match name {
         "WAIT_BUYER_PAY" => TradeState::NotPaid,
-        // A finished trade can no longer be refunded, which makes no difference here.
+        // `TRADE_FINISHED` is a paid trade whose period for refunds has ended.
         "TRADE_SUCCESS" | "TRADE_FINISHED" => TradeState::Paid,
         "TRADE_CLOSED" => TradeState::Closed,
         other => TradeState::Unrecognized(shortened(other)),
@@ -41,7 +41,7 @@ pub(super) fn refusal(code: &str, sub_code: &str, message: &str) -> Refusal {
         | "ACQ.TRADE_HAS_FINISHED" => return Refusal::State(sub_code),
         "ACQ.SYSTEM_ERROR" | "isp.unknow-error" | "isp.unknown-error" => GatewayFault::Transient(detail),
         sub if sub.contains("call-limited") => GatewayFault::RateLimited(detail),
-        sub if is_identity(sub) => GatewayFault::Unauthenticated(detail),
+        sub if is_authentication_error(sub) => GatewayFault::Unauthenticated(detail),
         sub if sub.starts_with("isv.") || sub == "ACQ.INVALID_PARAMETER" => GatewayFault::Misconfigured(detail),
         _ => match code.as_str() {
             "20000" => GatewayFault::Transient(detail),
@@ -53,7 +53,7 @@ pub(super) fn refusal(code: &str, sub_code: &str, message: &str) -> Refusal {
     })
 }
 
-fn is_identity(sub_code: &str) -> bool {
+fn is_authentication_error(sub_code: &str) -> bool {
     matches!(
         sub_code,
         "isv.invalid-signature"
@@ -69,7 +69,8 @@ fn is_identity(sub_code: &str) -> bool {
 }
 
 impl Refusal {
-    /// Converts the error of a close. Its accuracy does not matter, because the trade is queried again in any case.
+    /// Converts the error of a close into an outcome. A wrong guess does no harm, because the worker queries the trade
+    /// again after every close.
     pub(super) fn of_close(self) -> Result<CloseOutcome, GatewayFault> {
         match self {
             Self::NotFound => Ok(CloseOutcome::NotFound),

@@ -44,13 +44,13 @@ pub(super) fn yuan(minor: i64) -> String {
 
 /// Parses an amount without floating-point numbers: `19.99` becomes 1999.
 pub(super) fn minor(yuan: &str) -> Result<i64, GatewayFault> {
-    let wrong = || invalid("an amount does not have the form 19.99");
+    let malformed = || invalid("an amount does not have the form 19.99");
     let (whole, cents) = yuan.split_once('.').unwrap_or((yuan, ""));
     let digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
     if whole.is_empty() || cents.len() > 2 || !digits(whole) || !digits(cents) {
-        return Err(wrong());
+        return Err(malformed());
     }
-    format!("{whole}{cents:0<2}").parse().map_err(|_| wrong())
+    format!("{whole}{cents:0<2}").parse().map_err(|_| malformed())
 }
 
 #[cfg(test)]

@@ -107,6 +107,7 @@ impl Alipay {
             ("biz_content", &content),
         ]);
         let signature = rsa::sign(&self.key, text_to_sign(&parameters).as_bytes())?;
+        // The signature covers all parameters, but `biz_content` is sent in the body, and the others in the URL.
         parameters.remove("biz_content");
         parameters.insert("sign", &signature);
         let mut url = self.base_url.clone();
@@ -129,7 +130,9 @@ impl Alipay {
         }
     }
 
-    /// Reads a response. The signature covers the exact bytes of the node with the result.
+    /// Verifies and reads a response. The response is a JSON object with `sign` and a member (node) named after the
+    /// method, such as `alipay_trade_query_response`, that holds the result. The signature covers the exact bytes of
+    /// that node, so it is kept as raw JSON.
     fn read(&self, method: &str, body: &[u8]) -> Result<Answer, GatewayFault> {
         let nodes: BTreeMap<String, Box<RawValue>> = parse_json(body)?;
         let name = format!("{}_response", method.replace('.', "_"));
@@ -190,6 +193,7 @@ const SUCCESS: &str = "10000";
 /// Verified response: the signed node with the result, or the error.
 type Answer = Result<Vec<u8>, Refusal>;
 
+/// Fields of every result, which show whether the call has succeeded.
 #[derive(Deserialize)]
 struct Head {
     code: String,
@@ -219,7 +223,8 @@ struct RefundQueryBody {
     refund_status: Option<String>,
 }
 
-/// Converts a trade. A closed trade that had been paid was refunded in full.
+/// Builds a trade from the fields of a response or notification. Alipay reports a fully refunded trade as closed, so a
+/// closed trade with a time of payment counts as refunded.
 fn trade(
     status: &str,
     transaction_id: Option<&str>,

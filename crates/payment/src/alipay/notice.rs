@@ -1,5 +1,5 @@
-//! Notifications of Alipay: forms in the encoding that they name themselves, which may be GBK whatever the request
-//! used.
+//! Parses Alipay's notifications, which are URL-encoded forms. The parameter `charset` of a form names its encoding,
+//! which may be GBK even if the trade was created in UTF-8.
 
 use std::collections::BTreeMap;
 

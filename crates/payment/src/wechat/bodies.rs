@@ -75,8 +75,9 @@ impl Transaction {
         Self { appid: Some(appid.to_owned()), ..self }
     }
 
-    /// Converts the trade. The result has a discrepancy if the trade belongs to another merchant or application.
-    /// `signed_body` is the signed text.
+    /// Converts the trade. The result has a discrepancy if the trade belongs to another merchant than `mchid`, or was
+    /// paid through an application that is not in `appids`. `signed_body` is the gateway's message, which the trade
+    /// keeps.
     pub(super) fn into_trade(self, mchid: &str, appids: &[String], signed_body: &[u8]) -> Result<Trade, GatewayFault> {
         let state = trade_state(&self.trade_state);
         let discrepancy = if self.mchid != mchid {
@@ -100,7 +101,8 @@ impl Transaction {
 }
 
 impl RefundBody {
-    /// Reads a refund, which must have this number. If it belongs to another payment, there is no refund of this one.
+    /// Reads the response about a refund, which must have the request's refund number. If that number belongs to the
+    /// refund of another transaction, the result is `NotFound`, because the requested transaction was not refunded.
     pub(super) fn read(body: &[u8], request: &RefundRequest) -> Result<Refund, GatewayFault> {
         let body: Self = parse_json(body)?;
         check_number(&body.out_refund_no, &request.refund_no, "refund")?;

@@ -191,8 +191,8 @@ impl Client {
         Ok(())
     }
 
-    /// Fetches the platform certificates, unless `serial` cannot be that of a certificate or they were fetched a moment
-    /// ago.
+    /// Fetches the platform certificates, because a message was signed with the unknown key `serial`. Does nothing if
+    /// `serial` is not hexadecimal, as that of a certificate is, or if the last fetch was a moment ago.
     async fn fetch_certificates(&self, serial: &str) -> Result<(), GatewayFault> {
         if !serial.bytes().all(|byte| byte.is_ascii_hexdigit()) {
             return Ok(());
@@ -230,8 +230,10 @@ impl Client {
 /// Handling of messages that were received before.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Replays {
+    /// A repeated message is an error. This applies to responses, each of which has a nonce of its own.
     Refused,
-    /// The gateway repeats a notification until it is accepted. The second one changes nothing.
+    /// A repeated message is accepted. This applies to notifications, which the gateway repeats until one is
+    /// acknowledged.
     Harmless,
 }
 

@@ -54,13 +54,14 @@ pub(super) fn refusal(status: u16, code: Option<&str>, message: &str) -> Refusal
         return Refusal::Fault(match status {
             429 => GatewayFault::RateLimited(detail),
             202 => return Refusal::UserPaying,
-            // An empty 404 means a wrong URL and not a missing trade. If other calls succeed, it may also come from a
-            // proxy, so it does not count as a fault of the settings.
+            // A 404 without a code does not mean that the trade is missing: the URL is wrong, or a proxy has responded.
+            // It is not reported as `Misconfigured`, because the settings may be right in the second case.
             404 => GatewayFault::Protocol(detail),
             500..=599 | 408 => GatewayFault::Transient(detail),
             _ => GatewayFault::Protocol(detail),
         });
     };
+    // WeChat Pay spells the same code with and without underscores: `ORDER_PAID`, `ORDERPAID`.
     let folded: String = code.chars().filter(|c| *c != '_').collect();
     Refusal::Fault(match folded.to_ascii_uppercase().as_str() {
         "ORDERNOTEXIST" => return Refusal::NotFound,

@@ -33,7 +33,7 @@ impl Combined {
     }
 }
 
-/// Queries one trade of a combined payment.
+/// Queries the trade with the number `own` in the combined payment with the number `combined`.
 pub(super) async fn query_part(client: &Client, combined: &str, own: &str) -> Result<Trade, GatewayFault> {
     let (Combined { combine_appid, sub_orders, .. }, signed_body) = match query(client, combined).await? {
         Ok(payment) => payment,
@@ -62,7 +62,8 @@ pub(super) async fn close(client: &Client, combined: &str) -> Result<CloseOutcom
     answer.map_or_else(Refusal::of_close, |_| Ok(CloseOutcome::Accepted))
 }
 
-/// Queries a combined payment. Returns it with the signed text, or only a state if the gateway reports nothing else.
+/// Queries a combined payment, and returns it with the signed body of the response. The inner `Err` is the state that
+/// applies to all its trades if the gateway responds with an error code instead, such as "not found".
 async fn query(client: &Client, combined: &str) -> Result<Result<(Combined, Vec<u8>), TradeState>, GatewayFault> {
     match client.get(&format!("/v3/combine-transactions/out-trade-no/{}", escape(combined))).await? {
         Ok(body) => {

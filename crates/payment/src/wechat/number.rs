@@ -1,4 +1,5 @@
-//! Trade numbers of WeChat Pay. A trade of a combined payment has two.
+//! Trade numbers of WeChat Pay. In a combined payment, a customer pays several trades at once. Such a trade is
+//! identified by two numbers, which Overdue joins as `combined:COMBINED_NUMBER:NUMBER`.
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 

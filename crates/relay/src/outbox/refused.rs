@@ -23,7 +23,8 @@ impl Outbox {
         Ok(())
     }
 
-    /// Claims the next events that were refused before, and adds new ones of the same types.
+    /// Returns a batch for the forwarder of refused events. It begins with refused events whose next attempt is due,
+    /// which are claimed here. The new events that the main forwarder of events has claimed and handed over follow.
     pub(super) async fn claim_refused_events(&self, connection: &mut PgConnection) -> Result<Batch, StatementError> {
         let new = self.refused.next_new();
         let Some(mut attempt) = self.refused.with_types(|types| types.next_attempt(Instant::now())) else {
@@ -32,7 +33,7 @@ impl Outbox {
         let lease = self.settings.lease;
         let mut claimed = self.run(claim_refused_events(connection, &attempt, lease)).await;
         if attempt.after > 0 && claimed.as_ref().is_ok_and(Vec::is_empty) {
-            // The attempt before has reached the last row.
+            // No row follows those of the previous attempt, so the search begins again at the first row.
             attempt.after = 0;
             claimed = self.run(claim_refused_events(connection, &attempt, lease)).await;
         }
@@ -67,9 +68,11 @@ impl Outbox {
         self.run(keep(connection, &results.refused_events, self.settings.lease)).await
     }
 
-    /// Logs which messages a queue did not accept. Lanes get a line every ten seconds, and types of events one each.
+    /// Logs which messages a queue did not accept: for timeouts at most every ten seconds per lane, and for events once
+    /// per type. For events, it also records refusals and successes in `RefusedTypes`, which schedules the next
+    /// attempts.
     pub(super) fn log_refusals(&self, results: &PublicationResults) {
-        if self.rows == RowKind::Timeouts {
+        if self.kind == RowKind::Timeouts {
             for (key, error) in &results.refused_keys {
                 if let Some(more) = self.warnings.lets_through(key) {
                     tracing::warn!(%error, key, more, "a message was not accepted; its rows stay in the outbox");
@@ -79,15 +82,15 @@ impl Outbox {
         }
         let now = Instant::now();
         for (event_type, error) in &results.refused_keys {
-            let is_silent = self.rows == RowKind::RefusedEvents && matches!(error, PublishError::Unconfirmed(_));
-            let is_news = self.refused.with_types(|types| {
-                let is_news = types.add(event_type, now);
+            let is_silent = self.kind == RowKind::RefusedEvents && matches!(error, PublishError::Unconfirmed(_));
+            let must_log = self.refused.with_types(|types| {
+                let must_log = types.add(event_type, now);
                 if is_silent {
                     types.set_silent(event_type);
                 }
-                is_news
+                must_log
             });
-            if is_news {
+            if must_log {
                 tracing::warn!(%error, event_type, "a queue does not accept events, which wait in the outbox; `overdue doctor` names the queue");
             }
         }

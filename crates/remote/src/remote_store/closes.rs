@@ -1,4 +1,6 @@
-//! Closes orders at the shop, and records that in Overdue's table.
+//! Closes orders at the shop, and records that in Overdue's table. These are two transactions, and a process may die
+//! between them. A service remembers Overdue's closes by their idempotency keys. A shop's tables do not, so Overdue
+//! notes each attempt beforehand in `RemoteStore::begun`, from which `reconcile.rs` completes the record.
 
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
@@ -16,22 +18,24 @@ use crate::shop::{LoadResult, Outcome, Settled};
 const CLOSES_MAX: usize = 2048;
 
 impl RemoteStore {
-    /// Closes orders, a limited number at a time if the shop does not remember its closes.
+    /// Closes orders, a limited number at a time if the shop does not remember its closes. A failure of the first part
+    /// is returned as the error.
     pub(super) async fn close_in_parts(
         &self,
         closings: &[CloseRequest],
         by: &Actor,
         trace: Option<&TraceParent>,
     ) -> StoreResult<ClosedOrder> {
-        let first = if self.begun.is_some() { closings.len().min(CLOSES_MAX) } else { closings.len() };
-        let (first, rest) = closings.split_at(first);
+        let count = if self.begun.is_some() { closings.len().min(CLOSES_MAX) } else { closings.len() };
+        let (first, rest) = closings.split_at(count);
         let mut replies = self.close(first, by, trace).await?;
         let mut parts = rest.chunks(CLOSES_MAX);
         while let Some(part) = parts.next() {
             match self.close(part, by, trace).await {
                 Ok(reply) => replies.items.extend(reply.items),
                 Err(_) => {
-                    // These orders are loaded again, which shows if the problem lasts.
+                    // The error is dropped, so that the replies of the earlier parts are kept. `Changed` makes the
+                    // worker load the remaining orders again, and a lasting problem then fails that attempt.
                     let open = part.iter().chain(parts.by_ref().flatten());
                     replies.items.extend(open.map(|closing| (closing.id.clone(), ItemReply::Changed)));
                 }
@@ -80,7 +84,8 @@ impl RemoteStore {
             settle_begun(&*self.shop, begun, &recorded).await?;
         }
         replies.extend(unrecorded.into_iter().map(|id| (id, ItemReply::Changed)));
-        // The error makes the caller repeat the batch, which returns `done` again for these orders.
+        // After a partial failure, the caller repeats the batch. Repeating a close is harmless for the orders that were
+        // closed above.
         partial_failure.map_or(Ok(()), Err)?;
         // `with_groups` has appended the orders that close together with these. The caller expects no reply for them.
         for other in &all[unchanged.len()..] {
@@ -98,20 +103,20 @@ impl RemoteStore {
         }
         let ids: Vec<OrderId> = unclear.iter().map(|closing| closing.id.clone()).collect();
         let (_, reported) = self.shop.load(&ids).await?;
-        let stands = |closing: &&CloseRequest| match reported.get(&closing.id) {
+        let is_unchanged = |closing: &&CloseRequest| match reported.get(&closing.id) {
             Some(Ok(LoadResult::Order(facts))) => {
                 facts.status == OrderStatus::Pending && Some(&facts.revision) == closing.revision.as_ref()
             }
             _ => false,
         };
         let changed =
-            unclear.into_iter().filter(|closing| !stands(closing)).map(|closing| closing.id.clone()).collect();
+            unclear.into_iter().filter(|closing| !is_unchanged(closing)).map(|closing| closing.id.clone()).collect();
         self.unclear.remove(&ids);
         Ok(changed)
     }
 
-    /// Closes orders at the shop. If the shop does not remember that, the attempt is recorded before, and stays on
-    /// record for orders that are or may be closed.
+    /// Closes orders at the shop. If the shop does not remember closes, the attempt is noted in `begun` first.
+    /// Afterwards the note is deleted for orders that stayed open, and kept for those that are or may be closed.
     async fn close_at_shop(&self, closings: &[CloseRequest], by: &Actor) -> Result<Settled, StoreError> {
         let attempt = match &self.begun {
             Some(begun) => Some((begun, begun.begin(closings).await?)),
@@ -125,7 +130,7 @@ impl RemoteStore {
                 Ok(Settled { verdicts, .. }) => {
                     matches!(verdicts.get(*id), Some(Ok(outcome)) if !matches!(outcome, Outcome::Done(_)))
                 }
-                // Without a result for any order, nothing was done.
+                // An error of the whole call means that no order in the shop's tables was closed.
                 Err(_) => true,
             };
             begun.abandon(&attempt, &ids.iter().filter(is_open).collect::<Vec<_>>()).await?;

@@ -14,52 +14,57 @@ use crate::shop::{LoadResult, Outcome, Settled};
 type PaymentReplies = HashMap<OrderId, ItemReply<PaymentOutcome>>;
 
 impl RemoteStore {
-    /// Reports payments to the shop, and records how each has found its order.
+    /// Reports payments to the shop, and records each in Overdue's table according to the shop's response: the payment
+    /// has paid its order, has come after the order ended, or is a second payment.
     pub(super) async fn report_and_record(
         &self,
         payments: &[Payment],
         by: &Actor,
         trace: Option<&TraceParent>,
     ) -> StoreResult<PaymentOutcome> {
-        // Payments that are to be refunded, or belong to another trade, are not reported to the shop. The others are
-        // recorded by their idempotency keys, so they can be repeated without loading the orders first.
+        // A payment whose transaction is refunded, or pays another trade, does not pay its order, so it is only
+        // recorded in Overdue's table. The others are reported with idempotency keys, so a report can be repeated
+        // without loading the orders first.
         let refunded_or_shared = self.table.refunded_or_shared(payments).await?;
-        let (local, to_report): (Vec<Payment>, Vec<Payment>) =
+        let (not_reported, to_report): (Vec<Payment>, Vec<Payment>) =
             payments.iter().cloned().partition(|payment| refunded_or_shared.contains(&payment.id));
         let mut replies = HashMap::new();
         let mut time = ServerTime::from(OffsetDateTime::now_utc());
-        if !local.is_empty() {
-            let credited = self.table.store().pay(&local, by, trace).await?;
-            time = credited.time;
-            replies.extend(credited.items);
-            replies.extend(self.waiting_for_refund(&local).await?);
+        if !not_reported.is_empty() {
+            let recorded = self.table.store().pay(&not_reported, by, trace).await?;
+            time = recorded.time;
+            replies.extend(recorded.items);
+            replies.extend(self.waiting_for_refund(&not_reported).await?);
         }
         if !to_report.is_empty() {
             let revivable = self.table.accepting_late(&to_report).await?;
             let Settled { now, verdicts, partial_failure } = self.report_payments(&to_report, &revivable, by).await?;
             time = ServerTime::from(now);
-            // Each payment to record, with the status in which it has found its order.
-            let mut found = Vec::new();
+            // Each payment to record, with the status that its order had at the shop before the payment: `Pending` if
+            // the payment has paid it, `Cancelled` if the payment is late, and `Paid` if another payment came first.
+            let mut to_record = Vec::new();
             for payment in &to_report {
                 match verdicts.get(&payment.id) {
                     // Overdue's table marks the order as paid itself, with everything that follows from it.
-                    Some(Ok(Outcome::Done(_))) => found.push((payment, OrderStatus::Pending)),
-                    Some(Ok(Outcome::Late)) => found.push((payment, OrderStatus::Cancelled)),
-                    Some(Ok(Outcome::Twice)) => found.push((payment, OrderStatus::Paid)),
+                    Some(Ok(Outcome::Done(_))) => to_record.push((payment, OrderStatus::Pending)),
+                    Some(Ok(Outcome::Late)) => to_record.push((payment, OrderStatus::Cancelled)),
+                    Some(Ok(Outcome::Twice)) => to_record.push((payment, OrderStatus::Paid)),
                     Some(verdict) => drop(replies.insert(payment.id.clone(), reply_to(verdict))),
                     None => drop(replies.insert(payment.id.clone(), missing_reply())),
                 }
             }
-            let (mut found, reported) = self.still_to_record(found).await?;
-            replies.extend(reported);
-            replies.extend(self.record_own_closes(&mut found).await?);
-            replies.extend(self.table.record_payments(&found, by, trace).await?.items);
+            let (mut to_record, other_replies) = self.still_to_record(to_record).await?;
+            replies.extend(other_replies);
+            replies.extend(self.record_own_closes(&mut to_record).await?);
+            replies.extend(self.table.record_payments(&to_record, by, trace).await?.items);
             partial_failure.map_or(Ok(()), Err)?;
         }
         Ok(Reply { time, items: replies })
     }
 
-    /// Returns true if the shop has recorded this payment before the order ended.
+    /// Returns true if the shop has recorded this payment before the order ended. The test is to report the payment
+    /// again, because the shop returns `Done` for a payment that it has accepted before. Overdue's table then gets the
+    /// payment too.
     pub(super) async fn is_recorded_at_shop(&self, payment: &Payment) -> Result<bool, StoreError> {
         // A pending order must be excluded, because the request would pay it.
         if matches!(self.status_at_shop(&payment.id).await?, None | Some(OrderStatus::Pending)) {
@@ -71,24 +76,25 @@ impl RemoteStore {
         if !matches!(verdicts.get(&payment.id), Some(Ok(Outcome::Done(_)))) {
             return Ok(false);
         }
-        let (paid, taken) = self.still_to_record(vec![(payment, OrderStatus::Pending)]).await?;
-        let credited = self.table.record_payments(&paid, &by, None).await?.items;
-        Ok(taken.into_values().chain(credited.into_values()).any(|reply| matches!(reply, ItemReply::Done(_))))
+        let (paid, replies) = self.still_to_record(vec![(payment, OrderStatus::Pending)]).await?;
+        let recorded = self.table.record_payments(&paid, &by, None).await?.items;
+        Ok(replies.into_values().chain(recorded.into_values()).any(|reply| matches!(reply, ItemReply::Done(_))))
     }
 
-    /// Returns a reply for pending orders whose payment was made but is to be refunded by an operator. Until that is
-    /// done, they can neither be paid with it nor be closed.
+    /// Returns a refusal for each order that is pending although this payment of it is recorded as paid: the order was
+    /// reopened while the payment's refund waits for an operator. Until the refund is settled, the order can neither be
+    /// paid with this payment nor be closed.
     async fn waiting_for_refund(&self, payments: &[Payment]) -> Result<PaymentReplies, StoreError> {
         let ids: Vec<OrderId> = payments.iter().map(|payment| payment.id.clone()).collect();
         let mut kept = self.table.store().load(&ids, None).await?.items;
         let mut stuck = HashMap::new();
         for payment in payments {
             let Some(ItemReply::Done(order)) = kept.remove(&payment.id) else { continue };
-            let is_made = |known: &PaymentFacts| {
+            let is_paid_trade = |known: &PaymentFacts| {
                 (&known.gateway, &known.trade_no) == (&payment.gateway, &payment.trade_no)
                     && known.state == PaymentState::Paid
             };
-            if order.facts.status == OrderStatus::Pending && order.facts.payments.iter().any(is_made) {
+            if order.facts.status == OrderStatus::Pending && order.facts.payments.iter().any(is_paid_trade) {
                 let why = "the order was opened again while the refund of its payment needs an operator: \
                     settle the refund first";
                 stuck.insert(payment.id.clone(), ItemReply::Refused(why.to_owned()));
@@ -108,16 +114,17 @@ impl RemoteStore {
         settled
     }
 
-    /// Returns the payments that still have to be recorded. The others had already been recorded by the shop, which has
-    /// ended their orders since, so refunding them is up to the shop. Orders whose state cannot be loaded now get a
-    /// reply instead.
+    /// Reloads the orders whose payment the shop has accepted, because the shop may have cancelled or closed them
+    /// since. The shop refunds such a payment itself, so it is recorded here without a refund. Returns the payments
+    /// that the caller still has to record, and replies for the rest: those recorded here, and those whose order cannot
+    /// be loaded now.
     async fn still_to_record<'p>(
         &self,
-        found: Vec<(&'p Payment, OrderStatus)>,
+        to_record: Vec<(&'p Payment, OrderStatus)>,
     ) -> Result<(Vec<(&'p Payment, OrderStatus)>, PaymentReplies), StoreError> {
         let (done, mut rest): (Vec<_>, Vec<_>) =
-            found.into_iter().partition(|(_, status)| *status == OrderStatus::Pending);
-        let (mut taken, mut replies) = (Vec::new(), HashMap::new());
+            to_record.into_iter().partition(|(_, status)| *status == OrderStatus::Pending);
+        let (mut ended_since, mut replies) = (Vec::new(), HashMap::new());
         if done.is_empty() {
             return Ok((rest, replies));
         }
@@ -127,34 +134,38 @@ impl RemoteStore {
             match reported.remove(&payment.id) {
                 Some(Ok(LoadResult::Order(facts))) => match facts.status {
                     OrderStatus::Pending | OrderStatus::Paid => rest.push((payment, status)),
-                    OrderStatus::Cancelled | OrderStatus::Closed => taken.push(payment),
+                    OrderStatus::Cancelled | OrderStatus::Closed => ended_since.push(payment),
                 },
                 verdict => drop(replies.insert(payment.id.clone(), reply_to_load(verdict))),
             }
         }
-        self.table.record_paid_then_cancelled(&taken).await?;
-        replies
-            .extend(taken.iter().map(|payment| (payment.id.clone(), ItemReply::Done(PaymentOutcome::AlreadyRecorded))));
+        self.table.record_paid_then_cancelled(&ended_since).await?;
+        replies.extend(
+            ended_since.iter().map(|payment| (payment.id.clone(), ItemReply::Done(PaymentOutcome::AlreadyRecorded))),
+        );
         Ok((rest, replies))
     }
 
-    /// Records closes that Overdue has made at the shop but not in Overdue's table yet, for example because a process
-    /// died in between. Loading the orders does that. It must come before the late payments: an order that Overdue's
-    /// table has as cancelled would never be published as closed. Orders whose state cannot be loaded now are removed
-    /// from `found` and get a reply.
-    async fn record_own_closes(&self, found: &mut Vec<(&Payment, OrderStatus)>) -> Result<PaymentReplies, StoreError> {
-        let late = found.iter().filter(|(_, status)| *status == OrderStatus::Cancelled);
+    /// Loads the orders of late payments, which records any close that Overdue has made at the shop but not in its own
+    /// table, for example because a process died in between (`reconcile.rs`). This must come first: recording a late
+    /// payment marks a pending row as cancelled, and the event `order.closed` would then never be published. Orders
+    /// that cannot be loaded now are removed from `to_record` and get a reply.
+    async fn record_own_closes(
+        &self,
+        to_record: &mut Vec<(&Payment, OrderStatus)>,
+    ) -> Result<PaymentReplies, StoreError> {
+        let late = to_record.iter().filter(|(_, status)| *status == OrderStatus::Cancelled);
         let late: Vec<OrderId> = late.map(|(payment, _)| payment.id.clone()).collect();
-        let mut left = HashMap::new();
+        let mut replies = HashMap::new();
         if !late.is_empty() {
             let loaded = self.load(&late, None).await?.items.into_iter();
-            left.extend(loaded.filter_map(|(id, reply)| match reply {
+            replies.extend(loaded.filter_map(|(id, reply)| match reply {
                 ItemReply::Later(wait) => Some((id, ItemReply::Later(wait))),
                 ItemReply::Locked(why) => Some((id, ItemReply::Locked(why))),
                 _ => None,
             }));
-            found.retain(|(payment, _)| !left.contains_key(&payment.id));
+            to_record.retain(|(payment, _)| !replies.contains_key(&payment.id));
         }
-        Ok(left)
+        Ok(replies)
     }
 }

@@ -14,18 +14,21 @@ use crate::tables::pending_order;
 pub(super) struct Intake {
     pub(super) database: Arc<ShopDatabase>,
     pub(super) store: RemoteStore,
+    /// Stored state of the search in Overdue's database, through which new orders are also inserted.
     pub(super) record: ShopSearch,
     pub(super) closes: BegunCloses,
-    /// Record of the watch, and the earliest deadline of its timeouts. `None` means that the deployment closes orders.
+    /// During a watch: its log, and the time from which deadlines get a timeout; orders that were due earlier get none.
+    /// `None` means that the deployment closes orders.
     pub(super) watch: Option<(WatchLog, OffsetDateTime)>,
 }
 
 /// Maximum number of orders that one transaction records.
-const RECORD_MAX: usize = 2048;
+const PART_ORDERS_MAX: usize = 2048;
 
 impl Intake {
-    /// Records orders that wait at the shop, with their timeouts and the position of the search. Returns how many were
-    /// left alone, because they were overdue before the first search.
+    /// Copies new pending orders into Overdue's table with their timeouts, reloads known ones that have changed, and
+    /// stores `position`, at which the search continues. Unknown orders that were due before `old_before` are not
+    /// copied, because they wait for an operator's decision. Returns their number.
     pub(super) async fn take(
         &self,
         FoundOrders { waiting, ended }: FoundOrders,
@@ -44,43 +47,44 @@ impl Intake {
             0 => HashMap::new(),
             _ => self.record.known(&waiting.iter().map(|order| &order.id).chain(&ended).collect::<Vec<_>>()).await?,
         };
-        // The customer may still have the payment of an order open that ended before it was found.
+        // An order that ended before the search found it is loaded too, because it may have an open trade that the
+        // customer could still pay.
         let mut changed: Vec<OrderId> = ended.into_iter().filter(|id| !known.contains_key(id)).collect();
-        let (mut new, mut old) = (Vec::new(), 0);
+        let (mut new, mut held) = (Vec::new(), 0);
         for FoundOrder { id, terms } in waiting {
             let deadline = terms.as_ref().map(|terms| terms.deadline);
             match known.get(&id) {
-                None if deadline.is_some_and(|deadline| old_before.is_some_and(|old| deadline.is_past(old))) => {
-                    old += 1
-                }
+                None if deadline.is_some_and(|deadline| old_before.is_some_and(|at| deadline.is_past(at))) => held += 1,
                 None => new.push(remote_order(id, terms)),
                 Some((OrderStatus::Pending, stored)) if deadline.is_none_or(|deadline| deadline == *stored) => {}
                 Some(_) => changed.push(id),
             }
         }
-        // The position is stored with the last part, after all other orders. A poll by IDs usually fits into that part.
-        let (earlier, last) = new.split_at(new.len().saturating_sub(RECORD_MAX));
-        for part in earlier.chunks(RECORD_MAX) {
+        // The position is stored with the last part, so that no order is skipped if the process dies before. The orders
+        // of one poll usually fit into that part, and need one transaction.
+        let (earlier, last) = new.split_at(new.len().saturating_sub(PART_ORDERS_MAX));
+        for part in earlier.chunks(PART_ORDERS_MAX) {
             self.record.record(part, None).await?;
         }
         if !last.is_empty() || position.is_some() {
             self.record.record(last, position).await?;
         }
         self.load(&changed).await?;
-        Ok(old)
+        Ok(held)
     }
 
-    /// Loads orders that have changed at the shop, which records their state and arms their timeouts. An order that
-    /// makes a call fail is left to its message.
+    /// Loads orders that have changed at the shop, which updates Overdue's copy and arms their timeouts. An order whose
+    /// load fails is skipped; the worker meets the same failure when the order's timeout arrives.
     pub(super) async fn load(&self, ids: &[OrderId]) -> Result<(), StoreError> {
         load_apart(&self.store, ids).await.map(drop)
     }
 }
 
-/// Returns the order as Overdue stores it until its deadline. Its trades are read then, because they may begin until
-/// then.
+/// Returns Overdue's copy of a newly found order. The copy has no real trades: a customer may begin one until the
+/// deadline, so they are read from the shop when the order is due.
 fn remote_order(id: OrderId, terms: Option<OrderTerms>) -> RemoteOrder {
-    // An order whose row has a mistake is due at once, so that an operator sees the mistake.
+    // `terms` is `None` if the shop's row is invalid. The order then gets placeholder values and is due at once, so
+    // that the worker loads it and reports the mistake to an operator.
     let terms = terms.unwrap_or_else(|| {
         let now = OffsetDateTime::now_utc();
         OrderTerms {

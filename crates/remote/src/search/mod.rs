@@ -1,8 +1,8 @@
 //! Search for orders in the tables of a shop, which sends no messages about them. One process searches at a time.
 //!
 //! - `new_orders` polls for new rows twice a second. It finds an order within a second after its commit.
-//! - `table_reading` reads the whole table in parts, and finds what the first misses: carts that become orders later,
-//!   reopened orders, other deadlines, and IDs that are used again.
+//! - `table_reading` reads the whole table in parts, and finds what `new_orders` misses: carts that become orders
+//!   later, reopened orders, changed deadlines, and IDs that are used again.
 //! - `pending_orders` finds the orders that the shop has paid or cancelled, so that their open trades are closed.
 
 mod intake;
@@ -53,7 +53,8 @@ impl OrderSearch {
         Self { intake, is_leader: Box::new(is_leader), warnings: Throttle::default() }
     }
 
-    /// Has the orders recorded for the watch instead. Those that are due at `arm_from` or later get a timeout.
+    /// Makes the search write the orders that it finds into the log of a watch, instead of Overdue's table. Orders that
+    /// are due at `arm_from` or later get a timeout.
     #[must_use]
     pub fn watching(mut self, log: WatchLog, arm_from: OffsetDateTime) -> Self {
         self.intake.watch = Some((log, arm_from));
@@ -62,8 +63,8 @@ impl OrderSearch {
 
     /// Searches until the future is dropped.
     pub async fn run(self) {
-        // The watch reads its orders again by itself. The futures are boxed, because together they overflow the stack
-        // of a build without optimisation.
+        // During a watch, pending orders are not checked here, because `watch/src/follower.rs` reloads them. The
+        // futures are boxed, because together they overflow the stack of a build without optimisation.
         let check = OptionFuture::from(self.intake.watch.is_none().then(|| Box::pin(self.check_pending_orders())));
         tokio::join!(Box::pin(self.find_new_orders()), Box::pin(self.read_table()), check);
     }

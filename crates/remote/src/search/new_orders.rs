@@ -12,70 +12,75 @@ use crate::tables::store_error;
 /// Time between two polls.
 const POLL_EVERY: Duration = Duration::from_millis(500);
 
-/// Duration from which a poll has read more than some new rows, as without an index on the time of creation.
-const LONG: Duration = Duration::from_millis(50);
+/// Duration from which a poll counts as slow. Such a poll has probably scanned the table, for example because the time
+/// of creation has no index.
+const SLOW_POLL_MIN: Duration = Duration::from_millis(50);
 
-/// Maximum pause after a long poll.
+/// Maximum pause after a slow poll.
 const REST_MAX: Duration = Duration::from_mins(1);
 
 impl OrderSearch {
     /// Polls for new orders.
     pub(super) async fn find_new_orders(&self) {
-        let mut search = None;
+        let mut cursor = None;
         loop {
             if !(self.is_leader)() {
-                search = None;
+                cursor = None;
                 self.lead().await;
             }
-            match self.poll(&mut search).await {
-                Ok(rest) => tokio::time::sleep(rest).await,
+            match self.poll(&mut cursor).await {
+                Ok(pause) => tokio::time::sleep(pause).await,
                 Err(error) => {
-                    // Another process may have searched meanwhile.
-                    search = None;
+                    // The cursor is dropped and rebuilt from the stored position, because another process may have
+                    // advanced that meanwhile.
+                    cursor = None;
                     self.wait_after(&error).await;
                 }
             }
         }
     }
 
-    /// Returns the pause before the next poll.
-    async fn poll(&self, search: &mut Option<NewOrders>) -> Result<Duration, StoreError> {
+    /// Polls once, records the orders that were found, and returns the pause before the next poll. If `cursor` is
+    /// `None`, it is created from the stored position. The cursor advances only after the orders are recorded.
+    async fn poll(&self, cursor: &mut Option<NewOrders>) -> Result<Duration, StoreError> {
         let (database, record) = (&self.intake.database, &self.intake.record);
         let state = record.state().await?;
-        let current = match search {
+        let current = match cursor {
             Some(current) => current,
             None => {
                 if state.position.is_none() {
                     self.noting_outage(database.check_time_zone().await).await?;
                 }
-                let begun = self.noting_outage(database.new_orders(state.position.as_deref()).await).await?;
+                let opened = self.noting_outage(database.new_orders(state.position.as_deref()).await).await?;
                 if state.position.is_none() {
-                    record.begin(&begun.position()).await?;
+                    record.begin(&opened.position()).await?;
                 }
-                search.insert(begun)
+                cursor.insert(opened)
             }
         };
-        let (mut next, begun) = (current.clone(), Instant::now());
+        let (mut next, started) = (current.clone(), Instant::now());
         let found = self.noting_outage(database.find_new(&mut next).await).await?;
-        let took = begun.elapsed();
-        let rest = if next.has_more() {
+        let took = started.elapsed();
+        let pause = if next.has_more() {
             Duration::ZERO
-        } else if next.has_ids() || took < LONG {
+        } else if next.has_ids() || took < SLOW_POLL_MIN {
             POLL_EVERY
         } else {
             // Without an index on the time of creation, each poll reads the whole table.
             took.saturating_mul(REST_FACTOR / 2).min(REST_MAX)
         };
+        // The shop's database has responded, so the recorded outage is cleared.
         if state.is_away {
             record.record_outage(None).await?;
         }
         let position = Some(next.position()).filter(|position| state.position.as_ref() != Some(position));
         self.intake.take(found, state.old_before, position.as_deref()).await?;
         *current = next;
-        Ok(rest)
+        Ok(pause)
     }
 
-    /// Records a failure of the shop's database, which all consoles show.
+    /// Passes on the result of a call to the shop's database. A failure is also recorded in Overdue's database, so that
+    /// the console of every process shows the outage.
     async fn noting_outage<T>(&self, result: Result<T, ShopError>) -> Result<T, StoreError> {
         match result {
             Ok(value) => Ok(value),

@@ -48,7 +48,8 @@ impl OrderSearch {
         }
     }
 
-    /// Returns how long the shop's database has worked.
+    /// Compares all pending orders of Overdue's table with the shop, a page at a time, and reloads those that have
+    /// ended or have another deadline. Returns the total duration of the queries to the shop's database.
     async fn check_all_pending(&self) -> Result<Duration, StoreError> {
         let (mut after, mut took) = (None, Duration::ZERO);
         loop {
@@ -60,6 +61,7 @@ impl OrderSearch {
             let waiting: HashMap<_, _> = waiting.into_iter().map(|order| (order.id, order.terms)).collect();
             let is_unchanged = |order: &PendingOrder| match waiting.get(&order.id) {
                 Some(Some(terms)) => terms.deadline == order.deadline,
+                // The order is pending, but its row at the shop is invalid, so there is no deadline to compare.
                 Some(None) => true,
                 None => false,
             };

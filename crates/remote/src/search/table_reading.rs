@@ -1,5 +1,6 @@
-//! Part of the search that reads the shop's whole table, for waiting orders that the poll for new ones misses. Old
-//! orders, which were overdue before Overdue took over, are only counted: an operator decides whether they close.
+//! Part of the search that reads the shop's whole table, to find pending orders that the poll for new orders misses.
+//! Old orders, which were overdue before Overdue took over, are only counted, because an operator decides whether they
+//! close.
 
 use std::time::{Duration, Instant};
 
@@ -13,11 +14,12 @@ use crate::tables::store_error;
 /// Minimum time between two readings of the table.
 const READ_EVERY: Duration = Duration::from_secs(10);
 
-/// As [`REST_FACTOR`], for the first reading, on which orders from before the start depend.
+/// Pause after each query of the first reading, as a multiple of the query's duration. It is far below [`REST_FACTOR`],
+/// because orders from before the start get their timeouts only when this reading finds them.
 const FIRST_REST_FACTOR: u32 = 2;
 
 impl OrderSearch {
-    /// Reads the table of orders again and again.
+    /// Reads the table of orders again and again, while this process leads the sweep.
     pub(super) async fn read_table(&self) {
         let mut rest_factor = FIRST_REST_FACTOR;
         loop {
@@ -43,7 +45,8 @@ impl OrderSearch {
         }
     }
 
-    /// Returns the number of orders that wait for a decision of the operator.
+    /// Reads the whole table once, a part per query, and records the pending orders with their timeouts. Stores and
+    /// returns the number of old orders, which get no timeout.
     async fn read_parts(&self, rest_factor: u32) -> Result<i64, StoreError> {
         let (mut previous, mut old): (Option<TablePart>, _) = (None, 0);
         while previous.as_ref().is_none_or(|part| !part.is_last()) {
@@ -57,14 +60,16 @@ impl OrderSearch {
             tokio::time::sleep(rest).await;
         }
         self.intake.record.record_old(old).await?;
+        // A watch also records that it has now seen every pending order.
         if let Some((log, _)) = &self.intake.watch {
             log.record_listed().await?;
         }
         Ok(old)
     }
 
-    /// Returns the time before which orders were due that wait for a decision of the operator. The first search for new
-    /// orders sets it.
+    /// Returns the time that separates old orders from the others: an order with an earlier deadline is old. `None`
+    /// means that no order is old. Waits until the first poll for new orders has stored its position, because that poll
+    /// sets the time.
     async fn old_before(&self) -> Result<Option<OffsetDateTime>, StoreError> {
         loop {
             let state = self.intake.record.state().await?;

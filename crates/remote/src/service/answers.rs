@@ -1,4 +1,5 @@
-//! Interprets the service's responses per order.
+//! Converts the items in a response of the shop's service into one result per order. `by_id` divides the response, and
+//! calls `loaded` for an item of `/orders/load` or `settled` for an item of `/orders/settle`.
 
 use std::collections::HashMap;
 
@@ -10,14 +11,16 @@ use store::RemotePayment;
 use crate::service::contract::{LoadedItem, LoadedPayment, Revision, SettledItem};
 use crate::shop::{LoadResult, NoVerdict, Outcome, ReportedOrder, Verdicts};
 
-/// Values by which the service detects that an order has changed since it was loaded. They are sent back unchanged.
+/// Values by which the service detects that an order has changed since it was loaded. They are kept as JSON in the
+/// order's `store::Revision`, and `close_item` in `requests.rs` sends them back unchanged.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Deserialize, serde::Serialize)]
 pub(crate) struct Guard {
     pub(crate) payment_deadline: String,
     pub(crate) revision: Option<Revision>,
 }
 
-/// Reads each item of a response separately, so that an invalid or duplicate one affects no other.
+/// Converts each item of a response separately with `read`, so that an invalid or duplicate item affects no other.
+/// Items about orders that were not requested are ignored.
 pub(crate) fn by_id<T>(requested: &[OrderId], items: Vec<Value>, read: fn(Value) -> Result<T, String>) -> Verdicts<T> {
     let mut verdicts: Verdicts<T> = HashMap::with_capacity(items.len());
     let requested: std::collections::HashSet<&str> = requested.iter().map(OrderId::as_str).collect();
@@ -36,6 +39,8 @@ fn parse<T: DeserializeOwned>(item: Value) -> Result<T, String> {
         .map_err(|error| format!("the response about the order does not follow the contract: {error}"))
 }
 
+/// Reads an item of `/orders/load`. An error means that the item does not follow the contract. A well-formed item with
+/// a missing or invalid value is `LoadResult::Unusable` instead, because an operator must correct the order.
 pub(crate) fn loaded(item: Value) -> Result<LoadResult, String> {
     let item: LoadedItem = parse(item)?;
     let status = match item.status.as_str() {
@@ -43,14 +48,14 @@ pub(crate) fn loaded(item: Value) -> Result<LoadResult, String> {
         "error" => return Ok(LoadResult::Later(item.detail.unwrap_or_default())),
         word => word.parse::<OrderStatus>().map_err(|_| format!("the contract has no status {word:?}"))?,
     };
-    Ok(facts(status, item).map_or_else(LoadResult::Unusable, LoadResult::Order))
+    Ok(reported_order(status, item).map_or_else(LoadResult::Unusable, LoadResult::Order))
 }
 
 /// Maximum number of payments per order.
 const PAYMENTS_MAX: usize = 32;
 
 /// Reads an order. The error describes a mistake in the service's record of it.
-fn facts(status: OrderStatus, item: LoadedItem) -> Result<ReportedOrder, String> {
+fn reported_order(status: OrderStatus, item: LoadedItem) -> Result<ReportedOrder, String> {
     let payment_deadline = item.payment_deadline.ok_or("the order has no payment_deadline")?;
     let deadline = payment_deadline.parse().map_err(|error: order::BadDeadline| error.to_string())?;
     let minor =
@@ -61,7 +66,8 @@ fn facts(status: OrderStatus, item: LoadedItem) -> Result<ReportedOrder, String>
     if others.len() > PAYMENTS_MAX {
         return Err(format!("the order has {} payments; the maximum is {PAYMENTS_MAX}", others.len()));
     }
-    let payments = item.payment.into_iter().chain(others).map(attempt).collect::<Result<_, _>>()?;
+    // A service may report one payment in `payment`, several in `payments`, or both.
+    let payments = item.payment.into_iter().chain(others).map(trade).collect::<Result<_, _>>()?;
     let guard = Guard { payment_deadline, revision: item.revision };
     let revision = store::Revision(serde_json::to_string(&guard).unwrap_or_default());
     Ok(ReportedOrder {
@@ -74,7 +80,7 @@ fn facts(status: OrderStatus, item: LoadedItem) -> Result<ReportedOrder, String>
     })
 }
 
-fn attempt(payment: LoadedPayment) -> Result<RemotePayment, String> {
+fn trade(payment: LoadedPayment) -> Result<RemotePayment, String> {
     let prepay = match payment.prepay.as_deref() {
         Some("none") => Prepay::None,
         Some("created") => Prepay::Created,
@@ -88,6 +94,7 @@ fn attempt(payment: LoadedPayment) -> Result<RemotePayment, String> {
     Ok(RemotePayment { gateway: payment.gateway, trade_no: payment.trade_no, prepay, begun_at: payment.created_at })
 }
 
+/// Reads an item of `/orders/settle`. An error means that the item does not follow the contract.
 pub(crate) fn settled(item: Value) -> Result<Outcome, String> {
     let item: SettledItem = parse(item)?;
     let detail = item.detail.unwrap_or_default();

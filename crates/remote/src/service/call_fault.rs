@@ -1,3 +1,6 @@
+//! Failures of calls to the shop's service, and their conversion to `StoreError`, by which the worker decides how to
+//! retry. An item is one order in the body of a request.
+
 use store::StoreError;
 
 /// Failure of an HTTP call to the shop's order service.
@@ -9,7 +12,7 @@ pub enum CallFault {
     /// The service did not respond in time. The call may or may not have taken effect, and fewer items may be faster.
     #[error("the shop's service is too slow: {0}")]
     Slow(String),
-    /// The request has more than the service accepts, or the response more than Overdue reads.
+    /// The request is larger than the service accepts, or the response is larger than Overdue reads.
     #[error("a request to the shop's service, or its response, is too large")]
     TooLarge,
     /// The service returned this error status for this path. One of the items may be at fault, and some may have been
@@ -37,7 +40,8 @@ impl From<CallFault> for StoreError {
         match fault {
             CallFault::Away(_) => Self::Unavailable(text),
             CallFault::Failed(400 | 422, _) | CallFault::TooLarge => Self::Refused(text),
-            // The caller repeats the request with fewer orders, which shows if a single one is at fault.
+            // `StoreError::Slow` makes the caller repeat the request with fewer orders, which shows whether a single
+            // order is at fault. It therefore also stands for faults that have nothing to do with time.
             CallFault::Failed(..) | CallFault::Garbled(_) | CallFault::Slow(_) => Self::Slow(text),
             CallFault::Misconfigured(_) => Self::Misconfigured(text),
         }

@@ -58,7 +58,8 @@ impl Described {
     }
 }
 
-/// Response with one result per item. Each is parsed separately, so that an invalid one does not affect the others.
+/// Response to `/orders/load` or `/orders/settle`, with one item per order. The items stay JSON here: `answers.rs`
+/// parses each separately, so that an invalid item does not affect the others.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Answer {
     #[serde(with = "time::serde::rfc3339")]
@@ -66,7 +67,8 @@ pub(crate) struct Answer {
     pub(crate) items: Vec<Value>,
 }
 
-/// An order as the service describes it.
+/// Item in the response to `/orders/load`: an order as the service describes it. The fields are optional, because an
+/// item with the status `unknown` or `error` has none of them but `detail`.
 #[derive(Debug, Deserialize)]
 pub(crate) struct LoadedItem {
     pub(crate) status: String,
@@ -115,7 +117,7 @@ pub(crate) struct OverdueAnswer {
     pub(crate) items: Vec<Value>,
 }
 
-/// Order on such a page.
+/// Order on a page of overdue orders.
 #[derive(Debug, Deserialize)]
 pub(crate) struct OverdueItem {
     pub(crate) id: String,

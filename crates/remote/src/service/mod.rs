@@ -1,4 +1,8 @@
-//! Shop whose orders are in an HTTP service, which implements the contract `orders/1`.
+//! Shop whose orders are in an HTTP service, which implements the contract `orders/1`. This file implements the trait
+//! `Shop` for the client `ShopService`.
+//!
+//! `requests` builds the items of a call, `shop_service` divides them into requests, `signed_client` sends each
+//! request, and `answers` reads the responses. `verify` tests a service for `overdue shop verify`.
 
 mod answers;
 mod call_fault;
@@ -29,7 +33,8 @@ pub use self::verify::verify;
 use crate::shop::{LoadResult, Settled, Shop, Verdicts};
 
 impl ShopService {
-    /// Settles orders whose guards match. Orders without a result may or may not have been settled.
+    /// Sends items that close or pay orders. The service applies an item only if the order still matches the item's
+    /// field `if`. Orders without a result may or may not have been settled.
     async fn settle(&self, items: Vec<Item>) -> Result<Settled, StoreError> {
         let (now, verdicts, fault) = self.in_parts("/orders/settle", "items", items, answers::settled).await?;
         Ok(Settled { now, verdicts, partial_failure: fault.map(StoreError::from) })
@@ -83,7 +88,8 @@ impl Shop for ShopService {
     async fn load(&self, ids: &[OrderId]) -> Result<(OffsetDateTime, Verdicts<LoadResult>), StoreError> {
         let items = ids.iter().map(|id| Item { id: id.clone(), json: Value::from(id.as_str()) }).collect();
         let (now, verdicts, fault) = self.in_parts("/orders/load", "ids", items, answers::loaded).await?;
-        // If a part has failed and its orders may be at fault, the caller loads fewer at a time.
+        // `fault` is set if one of several requests has failed, perhaps because of an order in it. The whole load then
+        // fails, so that the caller loads fewer orders at a time.
         fault.map_or(Ok((now, verdicts)), |fault| Err(fault.into()))
     }
 
@@ -107,6 +113,7 @@ impl Shop for ShopService {
         true
     }
 
+    /// Sends the notes in the background. A failure is only logged, because no decision depends on them.
     fn note(self: Arc<Self>, notes: &[TradeNote]) {
         if notes.is_empty() {
             return;
@@ -143,7 +150,7 @@ impl Shop for ShopService {
     }
 }
 
-/// Returns the ID of an item. Overdue cannot settle orders with invalid IDs.
+/// Returns the order ID of an item, or `None` if the ID is invalid, because Overdue cannot settle such an order.
 fn id_of(item: &Value) -> Option<OrderId> {
     OrderId::new(item["id"].as_str()?).ok()
 }

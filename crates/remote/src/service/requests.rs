@@ -1,4 +1,5 @@
-//! Request bodies, divided into parts that the service accepts.
+//! Bodies of requests to the shop's service. An item is the JSON for one order, and `cut` divides many items into parts
+//! that each fit into one request.
 
 use order::OrderId;
 use serde_json::{Map, Value, json};
@@ -19,6 +20,8 @@ pub(crate) struct Item {
 
 /// Returns the item that closes an order, unless the order has changed since it was loaded.
 pub(crate) fn close_item(closing: &CloseRequest, by: &Actor) -> Item {
+    // The revision is the `Guard` that `answers.rs` stored when the order was loaded. It has the deadline exactly as
+    // the service wrote it, which may be more precise than `closing.deadline`.
     let guard = closing.revision.as_ref().and_then(|revision| serde_json::from_str::<Guard>(&revision.0).ok());
     let payment_deadline =
         guard.as_ref().map_or_else(|| closing.deadline.to_string(), |guard| guard.payment_deadline.clone());
@@ -54,6 +57,7 @@ pub(crate) fn pay_item(payment: &Payment, by: &Actor) -> Item {
         },
     });
     add_actor(&mut json, by);
+    // The actor's own reason, such as `payment timeout`, describes a close, so it is replaced.
     json["reason"] = json!("paid at the gateway");
     Item { id: payment.id.clone(), json }
 }
@@ -71,7 +75,8 @@ pub(crate) fn text(instant: OffsetDateTime) -> String {
     instant.format(&Rfc3339).unwrap_or_default()
 }
 
-/// Divides items into parts with a maximum number of items and bytes.
+/// Divides items into parts with a maximum number of items and bytes. An item that is too large by itself gets a part
+/// of its own.
 pub(crate) fn cut(items: Vec<Item>, items_max: usize, bytes_max: usize) -> Vec<Vec<Item>> {
     let mut parts: Vec<Vec<Item>> = Vec::new();
     let mut bytes = 0;

@@ -43,13 +43,17 @@ pub struct ShopServiceSettings {
 /// Client for the shop's service.
 pub struct ShopService {
     client: SignedClient,
+    /// One permit per call that may run at the same time.
     permits: Semaphore,
     /// Permit for notes, which are sent one at a time. If it is taken, further notes are dropped.
     note_permit: Semaphore,
+    /// Last response to `/describe`, with the time at which it arrived.
     described: Mutex<Option<(Instant, Described)>>,
+    /// Pause that the service has requested by `Retry-After`. It stops all calls.
     pause: Pause,
-    /// Separate pauses for sweep pages and notes, which do not affect other calls.
+    /// Pause that the service has requested in response to `/orders/overdue`. It stops only calls to that path.
     overdue_pause: Pause,
+    /// Pause that the service has requested in response to `/orders/note`. It stops only notes.
     note_pause: Pause,
     pub(super) warnings: Throttle,
 }
@@ -90,8 +94,9 @@ impl ShopService {
         self.client.host()
     }
 
-    /// Returns the features and the current time of the service. The result is reused for a minute. `Misconfigured`
-    /// also means that the service implements another contract, or that its clock is wrong by five minutes.
+    /// Returns the features and the current time of the service. The response is reused for a minute, with its time
+    /// advanced. Fails with `CallFault::Misconfigured` if the service implements another contract, or if its clock
+    /// differs from this machine's by five minutes or more.
     pub async fn described(&self) -> Result<Described, CallFault> {
         let mut known = self.described.lock().await;
         if let Some((at, described)) = known.as_ref().filter(|(at, _)| at.elapsed() < DESCRIBED_FOR) {
@@ -103,7 +108,8 @@ impl ShopService {
     }
 
     async fn describe(&self) -> Result<Described, CallFault> {
-        // A description has no items, so faults that suggest a bad item or fewer items are converted.
+        // Some faults make callers retry with fewer orders. That cannot help `/describe`, which has no orders, so these
+        // faults are converted to `Away` or `Misconfigured`.
         let described: Described =
             self.call("/describe", &json!({}), &self.pause).await.map_err(|fault| match fault {
                 CallFault::Garbled(what) => CallFault::Misconfigured(what),
@@ -158,8 +164,11 @@ impl ShopService {
         Ok(())
     }
 
-    /// Sends the items in parts, at the same time as far as the limit allows. The results of successful parts are
-    /// returned even if others fail, together with the first fault that may be due to the items.
+    /// Sends the items to `path` in one or more requests, which run at the same time. `field` names the list in the
+    /// body, and `read` converts an item of the response.
+    ///
+    /// Returns the service's time, the result per order, and the first fault that may be due to the items. The orders
+    /// of a failed request are `NoVerdict::Unanswered`. Returns an error only if all requests fail.
     pub(super) async fn in_parts<T: Send>(
         &self,
         path: &str,
@@ -188,9 +197,10 @@ impl ShopService {
                 }
             }
         }
+        // Without a time, no request has succeeded: either all have failed, or there were no items.
         let Some(time) = time else {
-            let first = faults.into_iter().next();
-            return first.map_or_else(|| Ok((self.client.now(), all, None)), Err);
+            let fault = faults.into_iter().next();
+            return fault.map_or_else(|| Ok((self.client.now(), all, None)), Err);
         };
         if let Some(fault) = faults.first()
             && let Some(more) = self.warnings.lets_through("parts")
@@ -231,7 +241,8 @@ impl ShopService {
         })
     }
 
-    /// Makes a call once a permit is free, unless the service has requested a pause. `pause` records a new pause.
+    /// Makes a call once a permit is free. Fails without sending while `self.pause` lasts. If the response has
+    /// `Retry-After`, the parameter `pause` is extended, which may be the pause of a single path.
     async fn call<A: DeserializeOwned>(&self, path: &str, body: &Value, pause: &Pause) -> Result<A, CallFault> {
         let _permit = self.permits.acquire().await;
         self.pause.check()?;

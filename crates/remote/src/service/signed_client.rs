@@ -1,3 +1,6 @@
+//! Single HTTP calls to the shop's service: signs the request, converts error statuses to `CallFault`, and verifies the
+//! signature of the response. Secrets that are in files can be replaced while the process runs.
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -26,16 +29,19 @@ pub(crate) struct SignedClient {
     replays: ReplayGuard,
 }
 
+/// Function that returns the current secret and, if there is one, the previous secret from their files.
 type Reread = Box<dyn Fn() -> Option<(SecretString, Option<SecretString>)> + Send + Sync>;
 
 /// Secrets, together with the texts from which they were made.
 struct Login {
     secrets: Secrets,
+    /// Current and previous secret as text, by which `changed_login` detects that a file has changed.
     texts: (SecretString, Option<SecretString>),
 }
 
 impl SignedClient {
-    /// Returns `None` if a secret is too short.
+    /// Creates a client. `secrets` has the current secret and, if there is one, the previous secret, whose signatures
+    /// are still accepted. Returns `None` if a secret is too short.
     pub(crate) fn new(
         base_url: Url,
         key_id: &str,
@@ -43,7 +49,8 @@ impl SignedClient {
         call_timeout: Duration,
         environment: Environment,
     ) -> Option<Self> {
-        // The service may not have the new secrets yet, or only one of the files may have been changed.
+        // If a call also fails with the secrets that were read again, the first fault is returned. The second says
+        // little: the service may not have the new secrets yet, or only one of the two files may have been changed.
         let options = ReloadOptions { returns_first_refusal: true, ..ReloadOptions::default() };
         let login = Reloadable::with_options(Login::new(key_id, secrets)?, options);
         let (key_id, replays) = (key_id.to_owned(), ReplayGuard::default());
@@ -67,8 +74,8 @@ impl SignedClient {
         self.base_url.port().map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"))
     }
 
-    /// Makes a signed call. If the service rejects the signature, or its response cannot be verified, the call is
-    /// repeated with secrets that have changed since.
+    /// Makes a signed call. If the service rejects the signature, or its response cannot be verified, the secrets are
+    /// read from their files again. If they have changed, the call is repeated once with the new ones.
     pub(crate) async fn exchange<A: DeserializeOwned>(
         &self,
         path: &str,
@@ -83,9 +90,9 @@ impl SignedClient {
         self.login.call(exchange, verdict, |refused| self.changed_login(refused)).await
     }
 
-    /// Makes a signed call. Only status 207, with a signature that covers the request's nonce, is a valid response.
-    /// Error statuses need no signature, because nothing irreversible follows from them. `pause` records a pause that
-    /// the service requests.
+    /// Makes one call with the secrets of `login`. Only status 207, with a signature that covers the request's nonce,
+    /// is a valid response. Error statuses need no signature, because Overdue closes or pays no order because of them.
+    /// `pause` is extended if the service requests a pause by `Retry-After`.
     async fn exchange_as<A: DeserializeOwned>(
         &self,
         login: Arc<Login>,
@@ -94,14 +101,14 @@ impl SignedClient {
         pause: &Pause,
     ) -> Result<A, CallFault> {
         let body = body.to_string().into_bytes();
-        let wrong = CallFault::Misconfigured;
-        let (request, first) =
-            json_request(&self.base_url, &Method::POST, path).map_err(|error| wrong(error.to_string()))?;
+        let misconfigured = CallFault::Misconfigured;
+        let (request, method_and_path) =
+            json_request(&self.base_url, &Method::POST, path).map_err(|error| misconfigured(error.to_string()))?;
         let request = request
             .header("Overdue-Contract", CONTRACT)
             .header("Request-Timeout", format!("{}ms", self.call_timeout.as_millis()));
-        let (request, nonce) = login.secrets.sign(request, &first, &body, &self.environment);
-        let request = request.body(body).map_err(|error| wrong(error.to_string()))?;
+        let (request, nonce) = login.secrets.sign(request, &method_and_path, &body, &self.environment);
+        let request = request.body(body).map_err(|error| misconfigured(error.to_string()))?;
         let response = self.environment.transport.send(request).await.map_err(|fault| match fault.kind {
             NoAnswer::TimedOut => CallFault::Slow(format!("no response within {} ms", self.call_timeout.as_millis())),
             NoAnswer::TooLarge => CallFault::TooLarge,
@@ -116,11 +123,12 @@ impl SignedClient {
                 let text = format!("it returned HTTP {status}");
                 return Err(if matches!(status, 408 | 504) { CallFault::Slow(text) } else { CallFault::Away(text) });
             }
-            401 => return Err(wrong(format!("it returned HTTP {status} for {path}"))),
-            // Some frameworks return 404 or 409 if a row is missing or has changed.
+            401 => return Err(misconfigured(format!("it returned HTTP {status} for {path}"))),
+            // 404 and 409 do not prove a wrong URL, because some frameworks return them if the row of one order is
+            // missing or has changed.
             400..=500 => return Err(CallFault::Failed(status, path.to_owned())),
             _ => {
-                return Err(wrong(format!(
+                return Err(misconfigured(format!(
                     "HTTP {status} for {path} instead of 207: another server may have responded"
                 )));
             }
@@ -129,9 +137,9 @@ impl SignedClient {
         let answer_nonce = login
             .secrets
             .verify(response.headers(), &format!("207 {nonce}"), response.body(), now)
-            .map_err(|bad| wrong(format!("the signature of its response is not valid: {bad}")))?;
+            .map_err(|bad| misconfigured(format!("the signature of its response is not valid: {bad}")))?;
         if !self.replays.is_new(answer_nonce, now) {
-            return Err(wrong("its response was sent before".to_owned()));
+            return Err(misconfigured("its response was sent before".to_owned()));
         }
         serde_json::from_slice(response.body()).map_err(|error| {
             let (line, column) = (error.line(), error.column());

@@ -23,16 +23,19 @@ use crate::shop::{LoadResult, NoVerdict, Outcome, ReportedOrder, Settled, Shop, 
 
 /// Orders in tables of the shop, as its file describes them.
 pub struct ShopTables {
+    /// MySQL or MariaDB database of the shop.
     database: Arc<ShopDatabase>,
-    /// Overdue's own database, which has the gateways that are queried.
+    /// Overdue's own PostgreSQL, from which the registered gateways are read.
     client: Client,
+    /// Overdue's copy of the shop's orders, in its own PostgreSQL.
     table: RemoteOrderTable,
     read_ahead: ReadAhead,
     /// Service that records payments which the shop has missed, if the file names one.
     payment_service: Option<Arc<ShopService>>,
 }
 
-/// Maximum difference between the clocks of the shop's database and of this machine. Deadlines count by the former.
+/// Maximum difference between the clocks of the shop's database and of this machine. Deadlines are compared with the
+/// clock of the shop's database, so a wrong one could close orders early.
 const SKEW_MAX: time::Duration = time::Duration::minutes(5);
 
 impl ShopTables {
@@ -62,7 +65,8 @@ impl Shop for ShopTables {
         }
         let gateways = registered_gateways(&self.client).await?;
         let gateways: HashSet<String> = gateways.into_iter().map(|gateway| gateway.name).collect();
-        // Orders with a common trade are loaded, too, because they close together.
+        // A requested order is unknown unless the database has returned it. The database also returns orders that were
+        // not requested but share a trade with a requested one, because they close together.
         let mut verdicts: Verdicts<LoadResult> = ids.iter().map(|id| (id.clone(), Ok(LoadResult::Unknown))).collect();
         verdicts.extend(orders.drain().map(|(id, order)| {
             let result = match order {
@@ -130,7 +134,7 @@ impl Shop for ShopTables {
         all
     }
 
-    /// Lists the orders that Overdue has recorded. The tables of most shops have no index by which due ones are found.
+    /// Lists overdue orders from Overdue's copy, because the tables of most shops have no index on the deadline.
     async fn overdue(&self, page: &PageRequest) -> Result<Option<OverduePage>, StoreError> {
         self.table.store().overdue(page).await
     }
@@ -151,7 +155,8 @@ impl Shop for ShopTables {
 }
 
 impl ShopTables {
-    /// Returns the gateway of a trade that decides about the order, but that Overdue cannot query.
+    /// Returns the gateway of a trade that may be paid, but that Overdue cannot query because the gateway is not
+    /// registered. Gateways that the shop file lists in `unqueried_gateways` do not count.
     fn unqueried_trade(&self, order: &ShopOrder, gateways: &HashSet<String>) -> Option<String> {
         let unqueried = self.database.unqueried_gateways();
         let mut names = order.trades.iter().map(|trade| &trade.gateway);
@@ -179,7 +184,8 @@ fn reported(order: ShopOrder, gateways: &HashSet<String>) -> ReportedOrder {
     }
 }
 
-/// Returns an order that waits. If its row has a mistake, it is due at once, so that an operator sees the mistake.
+/// Converts a pending order that the search has found. `terms` is `None` if the order's row is invalid. The order is
+/// then due at once, so that a worker loads it and reports the mistake to an operator.
 pub(crate) fn pending_order(FoundOrder { id, terms }: FoundOrder) -> PendingOrder {
     PendingOrder { id, deadline: terms.map_or_else(|| Deadline::at(OffsetDateTime::now_utc()), |terms| terms.deadline) }
 }

@@ -1,5 +1,10 @@
-//! Payments that a gateway has received. The shop records them in its tables, since much follows from them there. If it
-//! has missed one, an event reports it, or the file describes how to record the payment.
+//! Payments that a gateway has received for orders in the shop's tables. Normally the shop records a payment itself,
+//! because its own code does more than set the status. If the order is still pending, the shop has missed the payment,
+//! and `record_missed` uses the first of these ways that is configured:
+//!
+//! 1. It calls the shop's payment service.
+//! 2. It runs the SQL for payments from the shop file.
+//! 3. It publishes an event, and the order stays pending until the shop records the payment.
 
 use std::collections::{HashMap, HashSet};
 
@@ -13,13 +18,14 @@ use crate::shop::{NoVerdict, Outcome, Settled, Shop as _};
 /// Facts that Overdue has recorded about an order before its payment.
 struct Recorded {
     /// True if another payment has paid the order.
-    by_another: bool,
+    is_paid_by_another: bool,
     /// True if Overdue has closed the order.
     is_closed: bool,
 }
 
 impl Recorded {
-    /// Returns how a payment finds its order. `obstacle` is the reason why the shop has not recorded it.
+    /// Returns the outcome of a payment, from these facts and from `order`, which is the order's current state at the
+    /// shop. `obstacle` is the reason why a missed payment could not be recorded.
     fn outcome(&self, payment: &Payment, order: Option<&LoadedShopOrder>, obstacle: Option<&String>) -> Outcome {
         let Payment { gateway, trade_no, .. } = payment;
         let status = match order {
@@ -29,18 +35,19 @@ impl Recorded {
             None => return Outcome::Unknown,
         };
         match status {
-            OrderStatus::Paid if self.by_another => Outcome::Twice,
+            OrderStatus::Paid if self.is_paid_by_another => Outcome::Twice,
             OrderStatus::Pending => {
                 Outcome::Locked(obstacle.cloned().unwrap_or_else(|| {
                     format!("payment {trade_no} at {gateway} was recorded, but the order still waits")
                 }))
             }
-            // The shop may have accepted the payment of an order that had been closed, and has no stock for it. The
-            // refund then needs an operator.
+            // A payment for an order that Overdue has closed is late, even if the shop has marked the order as paid
+            // since, because its stock was released. In that case the refund waits for an operator
+            // (`OrderStore::is_paid_after_close`).
             _ if self.is_closed => Outcome::Late,
             OrderStatus::Paid => Outcome::Done(None),
-            // Only an order that Overdue has closed is unpaid for certain. A refund would be wrong if `paid` missed a
-            // status.
+            // The shop has ended the order itself, so an operator decides. An automatic refund could be wrong: if
+            // `paid` in the shop file lacks one of the shop's statuses, a paid order looks cancelled.
             OrderStatus::Cancelled | OrderStatus::Closed => Outcome::Refused(format!(
                 "{gateway} has received payment {trade_no}, but the shop has ended the order without it: \
                  refund it at the gateway, or correct `paid` in the shop file"
@@ -50,7 +57,8 @@ impl Recorded {
 }
 
 impl ShopTables {
-    /// Has missed payments recorded, and returns how each payment finds its order.
+    /// Returns the outcome of each payment. If an order is still pending, the shop has missed its payment: Overdue then
+    /// tries to record it at the shop, and loads the order again.
     pub(super) async fn settle_payments(&self, payments: &[Payment], by: &Actor) -> Result<Settled, StoreError> {
         let ids: Vec<OrderId> = payments.iter().map(|payment| payment.id.clone()).collect();
         let (mut now, mut orders) = self.database.load(&ids).await.map_err(store_error)?;
@@ -73,7 +81,7 @@ impl ShopTables {
         let verdict = |payment: &Payment| {
             let id = &payment.id;
             let recorded = Recorded {
-                by_another: paid_by.get(id).is_some_and(|paid| *paid != payment.receipt.transaction_id),
+                is_paid_by_another: paid_by.get(id).is_some_and(|paid| *paid != payment.receipt.transaction_id),
                 is_closed: closed.contains(id),
             };
             (id.clone(), Ok(recorded.outcome(payment, orders.get(id), obstacles.get(id))))
@@ -90,8 +98,8 @@ impl ShopTables {
         Ok(closed.collect())
     }
 
-    /// Has payments recorded that the shop has missed, as its file describes. Returns why some of the orders still
-    /// wait.
+    /// Records payments that the shop has missed, in one of the three ways that the header of this file lists. Returns
+    /// the reason for each order whose payment is still not recorded.
     async fn record_missed(&self, payments: &[&Payment], by: &Actor) -> Result<HashMap<OrderId, String>, StoreError> {
         let mut obstacles = HashMap::new();
         if let Some(service) = &self.payment_service {

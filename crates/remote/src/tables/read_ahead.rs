@@ -6,25 +6,28 @@ use store::{ServerTime, ShopSearch, StoreError};
 use time::{Duration, OffsetDateTime};
 use tokio::sync::Mutex;
 
-/// `ReadAhead` has the rows that closes will change, such as order items, read from the shop's database shortly before
-/// the deadline. A query without an index then does not delay the close, and serves several batches. Closes do not
-/// depend on it: they read whatever is missing.
+/// `ReadAhead` reads the rows that closes will need, such as order items, from the shop's database shortly before the
+/// deadline. A query without an index then does not delay the close, and serves several batches. Closes do not depend
+/// on it, because they query any row that was not read ahead.
+///
+/// A round waits until shortly before the next deadline, and reads the rows of the orders that are due around it.
 #[derive(Clone)]
 pub(super) struct ReadAhead {
     database: Arc<ShopDatabase>,
+    /// Overdue's copy of the orders, in which the next deadlines are found.
     orders: ShopSearch,
     /// Last deadline that a round has covered. The running round holds the lock.
     covered_until: Arc<Mutex<OffsetDateTime>>,
 }
 
-/// Time for which a round waits for the next deadline.
+/// Maximum time for which a round waits for the next deadline. If no order is due within it, the round reads nothing.
 const WAIT_MAX: Duration = Duration::seconds(3);
 
 /// Time before the first deadline at which rows are read.
 const LEAD: Duration = Duration::milliseconds(400);
 
-/// Time from the first deadline of a round to its last. Rows are valid for two seconds, which include [`LEAD`] and the
-/// closes.
+/// Time from the first deadline of a round to its last. `ShopDatabase` uses rows for two seconds after they were read,
+/// and [`LEAD`], this span and the closes themselves must fit into that time.
 const SPAN: Duration = Duration::SECOND;
 
 impl ReadAhead {
@@ -52,7 +55,8 @@ impl ReadAhead {
         let Some(first) = next.first().map(|order| order.deadline.instant()) else { return Ok(()) };
         *covered_until = first + SPAN;
         tokio::time::sleep((first - LEAD - shop_time.now()).try_into().unwrap_or_default()).await;
-        // The new rows replace those of the last round, whose last orders may still be open.
+        // The range also reaches back by `SPAN`, because the new rows replace those of the previous round, whose last
+        // orders may not be closed yet.
         let due = self.orders.due_between(first - SPAN, first + SPAN, ShopDatabase::PREFETCH_ORDERS_MAX).await?;
         let ids: Vec<OrderId> = due.into_iter().map(|order| order.id).collect();
         self.database.read_ahead(&ids).await;

@@ -36,9 +36,18 @@ pub struct Check {
     pub examples: Vec<String>,
 }
 
-/// Name and sentence of each rule, with a query for the keys of the rows that break it. `$1` is the grace in seconds.
-/// `$2` has the reasons for parking a message that end when its orders are settled. IDs are compared in the collation
-/// "C" of Overdue's tables, because a shop's own IDs may have any collation.
+/// Name and sentence of each rule, with a query for the keys of the rows that break it. The queries can use:
+///
+/// - `$1`: the grace period in seconds.
+/// - `$2`: the reasons for parking that are cleared automatically once the orders of the message are settled.
+/// - `switched.at`: the end of the last watch.
+/// - `first_start.at`: the time since which Overdue closes orders.
+/// - `pruned.at`: the time before which orders may have been deleted.
+///
+/// The table `order_book` has one row with facts about the deployment: `is_elsewhere` is true for remote orders, and
+/// orders that were due before `held_before` are held for an operator. `money/refunds.rs` explains the prefixes of
+/// refund numbers. IDs are compared in the collation "C" of Overdue's tables, because a shop's own IDs may have any
+/// collation.
 const CHECKS: [(&str, &str, &str); 20] = [
     (
         "overdue_pending",
@@ -246,7 +255,8 @@ pub async fn audit(client: &Client, grace: Duration) -> Result<Audit, StoreError
     let is_stock_remote = registered_order_location(client).await?.is_some_and(|location| location.is_remote());
     // The connection leaves the pool, because the rules may take longer than the time limit of a call.
     let mut connection = client.take().await?;
-    // The server ends the query soon after this process ends. Some platforms do not support this setting.
+    // With this setting, the server cancels the query soon after this process has died. An error is ignored, because
+    // some platforms do not support the setting.
     let _ = connection.batch_execute("set client_connection_check_interval = '10s'").await;
     let snapshot = connection.build_transaction().isolation_level(IsolationLevel::RepeatableRead).read_only(true);
     let transaction = snapshot.start().await?;
@@ -255,9 +265,8 @@ pub async fn audit(client: &Client, grace: Duration) -> Result<Audit, StoreError
     let mut checks = Vec::with_capacity(CHECKS.len());
     let reasons: Vec<&str> = ParkReason::codes_cleared_when_settled().collect();
     for (name, rule, query) in CHECKS {
-        // Rules use three times: `switched` is the end of the last watch, `first_start` the time since which Overdue
-        // closes orders, and `pruned` the time before which orders may have been deleted.
-        // `parameters` gives both parameters a type, also for queries that use none of them.
+        // `switched`, `first_start` and `pruned` are the times that the comment of `CHECKS` describes. `parameters`
+        // gives both parameters a type, also for queries that use none of them.
         let counted = format!(
             "with parameters as (select $1::float8, $2::text[]),
                   switched as (select coalesce((select switched_at from order_book), '-infinity') as at),

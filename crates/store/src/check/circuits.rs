@@ -8,7 +8,8 @@ use time::OffsetDateTime;
 
 use crate::{CircuitState, CircuitTarget, ProcessRow};
 
-/// Maximum age of a failure that counts. A call that is waiting for an answer is repeated within ten minutes.
+/// Maximum age of a failure that counts. A failed call that is still needed is repeated within ten minutes, so an older
+/// failure means that no call is waiting.
 const FAILURE_AGE_MAX: Duration = Duration::from_mins(15);
 
 /// Minimum number of successive failures, which is the number of calls in one attempt to settle an order.
@@ -30,7 +31,7 @@ pub fn circuit_findings(processes: &[ProcessRow]) -> Vec<Finding> {
 }
 
 fn finding(target: CircuitTarget, name: &str, call: &str, circuits: &[Report<'_>]) -> Option<Finding> {
-    // Another process may have received an answer since the failure.
+    // A failure counts only if no process has received a usable answer since.
     let answered_at = circuits.iter().filter_map(|(_, circuit)| circuit.answered_at).max();
     let is_failing = |(now, circuit): &&Report<'_>| {
         circuit

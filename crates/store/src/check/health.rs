@@ -1,5 +1,6 @@
 //! Counts of orders, timers, refunds and messages that wait for too long, and missing indexes, for `overdue doctor` and
-//! the metrics. Orders that were due before `held_before` do not count, because they wait for an operator.
+//! the metrics. Held orders do not count, because they wait for an operator. They are those that were due before
+//! `held_before` in the only row of the table `order_book`.
 
 use database::Client;
 use finding::Finding;
@@ -32,8 +33,8 @@ const INDEXES: [(&str, &str); 20] = [
 ];
 
 /// Returns the number of orders that are pending a minute or more after their deadline: messages and sweep have missed
-/// them or cannot settle them. Orders with a payment at a gateway do not count, because they may have to wait. The
-/// sweep counts these as stuck.
+/// them or cannot settle them. Orders with a payment at a gateway are left out, because they may have to wait for the
+/// gateway; `orders_unclear_at_gateway` counts those.
 pub async fn orders_past_deadline(client: &Client) -> Result<i64, StoreError> {
     let count = "select count(*) from orders o
          where status = 'pending' and payment_deadline < statement_timestamp() - interval '1 minute'
@@ -73,8 +74,8 @@ pub async fn refunds_waiting(client: &Client) -> Result<i64, StoreError> {
     Ok(client.query_value(waiting, &[]).await?)
 }
 
-/// Returns the number of parked messages that wait for an operator. The metrics need it every ten seconds, so it is
-/// counted by index, which the filters of [`ParkedTable::count`](crate::ParkedTable::count) prevent.
+/// Returns the number of parked messages that wait for an operator. The metrics need it every ten seconds, so this
+/// query uses an index. [`ParkedTable::count`](crate::ParkedTable::count) cannot use it, because of its filters.
 pub async fn parked_messages(client: &Client) -> Result<i64, StoreError> {
     Ok(client.query_value("select count(*) from parked where state = 'held'", &[]).await?)
 }
@@ -86,7 +87,8 @@ pub async fn missing_indexes(client: &Client) -> Result<Vec<Finding>, StoreError
          where i.indisvalid and i.indisready
            and c.relnamespace = (select relnamespace from pg_class where oid = 'outbox'::regclass)";
     let usable: Vec<String> = client.query_value(usable, &[]).await?;
-    // Indexes of partitioned tables and of a shop's own tables have other names.
+    // The indexes of `orders` are checked only if it is a plain table, because those of a partitioned table and of a
+    // shop's own table behind a view have other names.
     let is_plain = "select coalesce((select relkind = 'r' from pg_class where oid = to_regclass('orders')), false)";
     let is_plain: bool = client.query_value(is_plain, &[]).await?;
     let is_missing =

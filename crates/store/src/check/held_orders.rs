@@ -8,8 +8,9 @@ use crate::{OrderLocation, StoreError, registered_order_location};
 
 /// Returns a finding with the number of held orders and what to do about them, or `None` if there are none.
 pub async fn held_orders_finding(client: &Client) -> Result<Option<Finding>, StoreError> {
-    // `held_before` is infinity during a watch. An order with a row in its log (since the watch, if there was one) is
-    // not held.
+    // Pending orders that were due before `order_book.held_before` are held, unless they have a row in their log (since
+    // the end of the watch, if there was one), which shows that Overdue or an operator has handled them. During a watch
+    // `held_before` is infinity, and nothing is counted.
     let held = "select coalesce((
                     select case when isfinite(held_before) then (
                         select count(*) from orders

@@ -1,5 +1,5 @@
 //! Checks for `overdue doctor`, `overdue audit`, the metrics and the console. They only read, or roll back what they
-//! try, except `grant_roles` and `Checks`, which keeps the last reports.
+//! try. Two items here do write: `grant_roles` grants rights, and `Checks` stores the last reports for the console.
 //!
 //! | file | finds |
 //! | --- | --- |

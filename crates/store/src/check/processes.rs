@@ -7,9 +7,9 @@ use finding::Finding;
 
 use crate::ProcessRow;
 
-/// Returns a finding for each needed role without a running process, for each silent process, for each process that
-/// drops log lines, and for different versions. The sweep's leader is checked by its lock
-/// ([`crate::has_sweep_leader()`]).
+/// Returns a finding for each needed role without a running process, for each silent process (one whose heartbeats have
+/// stopped), for each process that drops log lines, and for different versions. The sweep is not among the roles,
+/// because [`crate::has_sweep_leader()`] checks it by its lock.
 #[must_use]
 pub fn process_findings(processes: &[ProcessRow], needs_webhooks: bool) -> Vec<Finding> {
     let needed: &[&str] = if needs_webhooks { &["relay", "worker", "webhooks"] } else { &["relay", "worker"] };

@@ -1,4 +1,6 @@
-//! Rights of the database roles, read from `docs/database-roles.sql`.
+//! Grants and checks the rights of Overdue's database roles. The file `docs/database-roles.sql` is the only list of
+//! these rights: `grant_roles` runs it, and `missing_rights` parses its `grant` statements and compares them with the
+//! database.
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::LazyLock;
@@ -45,7 +47,8 @@ pub(super) async fn missing_rights(client: &Client) -> Result<Vec<Finding>, Stor
                  case when r.privilege = 'execute' then has_function_privilege('public', to_regproc(r.tab), r.privilege)
                       else has_table_privilege('public', to_regclass(r.tab), r.privilege) end, false) as is_public
          from unnest($1::text[], $2::text[], $3::text[], $4::text[]) as r (role, tab, col, privilege)";
-    // A role without any right of its own in this database belongs to another one.
+    // All databases of a server share their roles. A role without any right of its own here serves another database, so
+    // only the roles in `used` are reported.
     let (mut used, mut missing) = (HashSet::new(), BTreeMap::<String, Vec<String>>::new());
     for row in client.query(all, &[&roles, &tables, &columns, &privileges]).await? {
         let (role, table): (String, String) = (row.try_get(0)?, row.try_get(1)?);
@@ -70,7 +73,8 @@ pub(super) async fn missing_rights(client: &Client) -> Result<Vec<Finding>, Stor
     Ok(missing.into_iter().filter(|(role, _)| used.contains(role)).map(finding).collect())
 }
 
-/// Finds users that may insert orders, but not execute the function that checks their IDs: PUBLIC may execute none.
+/// Finds users whose inserts into `orders` fail, because they may not execute `overdue_is_id`, which checks the ID.
+/// Each user needs a grant for it, because Overdue's functions are not granted to PUBLIC.
 pub(super) async fn refused_orders(client: &Client) -> Result<Vec<Finding>, StoreError> {
     let users = "select coalesce(array_agg(quote_ident(rolname) order by rolname), '{}') from pg_roles r
          where not starts_with(rolname, 'pg_') and has_any_column_privilege(r.oid, 'orders', 'insert')
@@ -87,7 +91,8 @@ pub(super) async fn refused_orders(client: &Client) -> Result<Vec<Finding>, Stor
 /// Returns a finding for each user of the worker's role that may not write the rows about remote orders. Call it only
 /// if orders are in a service of the shop.
 pub async fn remote_order_findings(client: &Client) -> Result<Vec<Finding>, StoreError> {
-    // A role without any right in this database belongs to another one.
+    // The role `overdue_worker` may exist only for another database of the server. Its right to update `closed_at`
+    // shows that it is used in this one.
     let users = "select coalesce(array_agg(quote_ident(u.rolname) order by quote_ident(u.rolname)), '{}')
          from pg_roles w
          join pg_roles u on u.rolcanlogin and not u.rolsuper and pg_has_role(u.oid, w.oid, 'usage')

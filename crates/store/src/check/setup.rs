@@ -1,5 +1,5 @@
-//! Findings about the setup of the database: durability, row security and the sweep's lock. Those of `triggers`,
-//! `rights` and `trial_close` are added.
+//! Findings about the setup of the database. This file checks durability, row security and the sweep's lock, and
+//! `setup_findings` adds the findings of the modules `triggers`, `rights` and `trial_close`.
 
 use database::Client;
 use finding::Finding;
@@ -65,8 +65,8 @@ async fn unlogged_tables(client: &Client) -> Result<Vec<Finding>, StoreError> {
     Ok(client.query_value::<Vec<String>>(unlogged, &[]).await?.into_iter().map(finding).collect())
 }
 
-/// Finds tables that hide rows from the users of Overdue's roles. These processes have stopped, but the user of this
-/// check may see all rows.
+/// Finds tables whose row security hides rows from the database users of Overdue's roles. Processes with those users
+/// stop working. The check also covers users other than its own, because its own may see all rows.
 async fn row_security(client: &Client) -> Result<Vec<Finding>, StoreError> {
     let hidden = client.hidden_rows().await?;
     Ok(hidden.into_iter().map(|hidden| Finding::new("row security", hidden.problem(), hidden.advice())).collect())

@@ -1,5 +1,6 @@
-//! Frequent look-ups without an index. The tables may be the shop's own, behind views whose columns are expressions, so
-//! the check reads query plans.
+//! Check of `overdue doctor` for frequent look-ups that lack an index. The tables may be the shop's own, behind views
+//! whose columns are expressions, so names of indexes prove nothing. The check therefore runs `explain` on each
+//! look-up, searches the plan for scans of whole tables, and derives the missing index from the scan.
 
 use database::{Client, ClientWrapper};
 use finding::Finding;
@@ -35,7 +36,9 @@ struct Scan {
     table: String,
     /// Approximate number of its rows, or `None` if PostgreSQL has not counted them yet.
     rows: Option<i64>,
+    /// Name by which the plan's expressions refer to the table.
     alias: String,
+    /// Condition that the scan tests on every row.
     filter: String,
     /// Output columns as expressions over the table.
     output: Vec<String>,
@@ -54,6 +57,8 @@ pub async fn slow_lookups(client: &Client) -> Result<Vec<Finding>, StoreError> {
         }
     }
     if let Some(scan) = largest_scan(client, OVERDUE).await? {
+        // The index must be on the table behind the view. The plan of a query that only selects the three columns shows
+        // the expression behind each of them.
         let columns = format!("select {} from orders", OVERDUE_COLUMNS.join(", "));
         let whole = largest_scan(client, &columns).await?.filter(|whole| whole.output.len() == OVERDUE_COLUMNS.len());
         let expressions = whole.map_or_else(|| OVERDUE_COLUMNS.map(str::to_owned).to_vec(), |whole| whole.output);
@@ -84,11 +89,11 @@ async fn can_be_indexed(client: &Client, table: &str, expressions: &str) -> Resu
     let attempt = format!(
         "create temporary table overdue_copy (like {table}) on commit drop; create index on overdue_copy ({expressions})"
     );
-    let is_refused = |error: &tokio_postgres::Error| error.code() == Some(&SqlState::INVALID_OBJECT_DEFINITION);
+    let is_not_immutable = |error: &tokio_postgres::Error| error.code() == Some(&SqlState::INVALID_OBJECT_DEFINITION);
     // Statements that are sent together are one transaction, which drops the copy. If no copy can be created, the index
     // counts as possible.
     let attempt = async |client: &mut ClientWrapper| {
-        Ok(client.batch_execute(&attempt).await.is_err_and(|error| is_refused(&error)))
+        Ok(client.batch_execute(&attempt).await.is_err_and(|error| is_not_immutable(&error)))
     };
     Ok(!client.within(attempt).await?)
 }
@@ -118,7 +123,8 @@ async fn largest_scan(client: &Client, query: &str) -> Result<Option<Scan>, Stor
 /// Returns the plan of a query from `explain`. The simple protocol runs both statements in one transaction, and
 /// returns all values as texts.
 async fn plan(client: &Client, query: &str) -> Result<Value, StoreError> {
-    // In a table of a few rows, reading all of a covering index is cheaper than using the right one.
+    // Index-only scans are disabled, because in a small table PostgreSQL would read all of a covering index although
+    // the right index exists, which would cause a false finding.
     let explain = format!("set local enable_indexonlyscan = off; explain (format json, verbose) {query}");
     let messages = client.within(async |client| client.simple_query(&explain).await).await?;
     let text: String = messages

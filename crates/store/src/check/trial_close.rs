@@ -11,6 +11,8 @@ use crate::mode::UNGUARDED;
 /// Closes an order in a transaction that is rolled back, to find faults that prevent every close. Does nothing without
 /// the right to update orders, on a read-only server, or without a pending order.
 pub(super) async fn try_closing(client: &Client) -> Result<Option<Finding>, StoreError> {
+    // `overdue.writes_log` keeps Overdue's trigger from logging the change as a manual one. `UNGUARDED` lets the update
+    // pass during a watch.
     const BEGIN: &str = "begin; set local lock_timeout = '300ms'; select set_config('overdue.writes_log', 'on', true)";
     let is_allowed = "select has_table_privilege('orders', 'update') or has_any_column_privilege('orders', 'update')";
     let is_writable = "select not pg_is_in_recovery() and current_setting('transaction_read_only') = 'off'";
@@ -34,6 +36,7 @@ pub(super) async fn try_closing(client: &Client) -> Result<Option<Finding>, Stor
     });
     let advice = "correct the trigger, rule or policy that causes this; `\\d orders` in psql lists them";
     Ok(match tried.await? {
+        // The update has changed no row, although the order was pending and locked.
         Ok(Some((id, 0))) => {
             let by = suspects(client).await?;
             let problem = format!(
@@ -50,7 +53,8 @@ pub(super) async fn try_closing(client: &Client) -> Result<Option<Finding>, Stor
     })
 }
 
-/// Returns the triggers, rules and policies on `orders` that do not belong to Overdue.
+/// Returns the triggers, rules and policies on `orders` that do not belong to Overdue, in parentheses for the end of a
+/// message. Returns an empty text if there are none.
 async fn suspects(client: &Client) -> Result<String, StoreError> {
     let query = "select coalesce(string_agg(what, ', '), '') from (
              select 'trigger ' || tgname as what from pg_trigger t join pg_proc f on f.oid = t.tgfoid

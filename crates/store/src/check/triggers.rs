@@ -5,8 +5,8 @@ use finding::Finding;
 
 use crate::StoreError;
 
-/// Table, trigger, the migration that creates it, and the consequence without it. The function of each trigger has the
-/// trigger's name after `overdue_`.
+/// Table, trigger, the migration that creates it, and the consequence without it. The trigger `x` runs the function
+/// `overdue_x`.
 #[rustfmt::skip]
 const TRIGGERS: [(&str, &str, &str, &str); 10] = [
     ("orders", "order_moved", "0009_foreign.sql",

@@ -29,7 +29,8 @@ const DUPLICATE_ORDER: &str = "select o.id::text
 /// Finds a SKU with several rows.
 const DUPLICATE_SKU: &str = "select sku_id::text from (select sku_id from inventory limit 100000) s group by sku_id having count(*) > 1 limit 1";
 
-/// Returns each status once. With an index that begins with the status, this reads few rows.
+/// Query for the distinct statuses. It jumps from each status to the next greater one, so that it reads few rows if an
+/// index begins with the status, whereas `select distinct` would read all.
 const STATUSES: &str = "with recursive found (status) as (
         (select min(status::text) from orders)
         union all
@@ -37,7 +38,8 @@ const STATUSES: &str = "with recursive found (status) as (
     )
     select status from found where status is not null limit 50";
 
-/// Returns findings of the views `orders` and `inventory`. The rows of tables with a primary key are not checked.
+/// Returns findings of the views `orders` and `inventory`. If one of them is a table with a unique key, its rows are
+/// not checked, because it cannot have duplicates.
 pub async fn view_findings(client: &Client) -> Result<Vec<Finding>, StoreError> {
     let mut findings = Vec::new();
     for (view, column) in WRITTEN_COLUMNS {

@@ -3,8 +3,8 @@
 -- $1: gateways that can be called.
 -- $2: maximum number of refunds.
 -- $3: seconds for which no other process claims them.
--- $4: first and last time that agree with the clock of the process. Nothing is claimed outside them, because a wrong clock of the database
--- could postpone refunds for years.
+-- $4: earliest and latest time that the database's clock may show, according to the clock of the process. Nothing is claimed outside this
+-- range, because a wrong clock of the database could postpone refunds for years.
 with due as materialized (
     select refund_no
     from refunds
@@ -20,9 +20,10 @@ from due
 where r.refund_no = due.refund_no
 returning r.refund_no, r.order_id, r.gateway, r.trade_no, r.transaction_id, r.amount_minor, r.currency, r.reason,
           r.state, r.attempts,
-          -- `is_late`: the order had ended before the payment arrived, as the reason from record_payments.sql shows, and no operator has
-          -- retried the refund. `is_kept`: the refund must not be requested, because the shop has since marked the order as paid with this
-          -- transaction, or without any while `is_late` holds.
+          -- `is_kept`: the refund must not be requested, because the shop has since marked the order as paid with this payment. An order
+          -- that is paid without a transaction ID counts as paid with it if `is_late` is true.
+          -- `is_late`: the order had ended before the payment arrived, and no operator has retried the refund. The pattern for `reason`
+          -- matches the text that record_payments.sql writes.
           r.state = 'requested' and exists (
               select from orders o
               where o.id = r.order_id collate "default" and o.status::text = 'paid'

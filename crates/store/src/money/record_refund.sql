@@ -1,5 +1,5 @@
--- Records the result of requesting or querying a refund, unless the refund has ended, and writes the event of a success. Returns a row if
--- the result was recorded.
+-- Records the result of requesting or querying a refund, and writes the event `payment.refunded` if the money has arrived. A refund that
+-- has succeeded is not changed, and one that needs an operator can only succeed. Returns a row if the result was recorded.
 --
 -- $1: refund number.
 -- $2: state.
@@ -7,8 +7,8 @@
 -- $4: problem.
 -- $5: seconds until the next step.
 -- $6: time at which the money arrived; null stands for now.
--- $7: first and last time that agree with the clock of the process. Nothing is recorded outside them, because a wrong clock of the database
--- could postpone the refund for years. The call to the gateway is then repeated.
+-- $7: earliest and latest time that the database's clock may show, according to the clock of the process. Nothing is recorded outside this
+-- range, because a wrong clock of the database could postpone the refund for years. The call to the gateway is then repeated.
 with recorded as (
     update refunds
     set state = $2, attempts = coalesce($3, attempts), problem = $4,

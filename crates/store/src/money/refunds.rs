@@ -40,11 +40,12 @@ pub struct DueRefund {
     pub step: RefundStep,
     /// Attempts without a result since the last progress.
     pub attempts: u32,
-    /// Time since the refund was recorded or, if an operator had it retried, since then.
+    /// Time since the refund was created, or since an operator last retried it.
     pub age: Duration,
-    /// True if the shop has marked the order as paid with this payment since. It must not go back then.
+    /// True if the shop has since marked the order as paid with this payment, so that the refund must not be requested.
     pub is_kept: bool,
-    /// True if the order had ended before the payment arrived, and no operator has had the refund retried.
+    /// True if the order had ended before the payment arrived, and no operator has retried the refund. The worker then
+    /// checks whether the shop has marked the order as paid after all, before it requests the refund.
     pub is_late: bool,
 }
 
@@ -194,11 +195,12 @@ impl Refunds {
              from refunds where {condition}"
         );
         let rows = self.client.replanning().query(&list, values).await?;
-        Ok(rows.iter().map(record).collect::<Result<_, _>>()?)
+        Ok(rows.iter().map(refund_record).collect::<Result<_, _>>()?)
     }
 
-    /// Requests a refund that needed an operator again, under the same number. Returns false if no refund with this number
-    /// needs an operator, or if its money could not be credited, so that there is nothing to request.
+    /// Returns a refund that needed an operator to the workers, which request it again under the same number. Returns
+    /// false if no refund with this number needs an operator, or if the number does not begin with `overdue-`, so that
+    /// there is nothing to request.
     pub async fn retry(&self, refund_no: &str) -> Result<bool, StoreError> {
         let retry = "update refunds
                      set state = 'requested', attempts = 0, next_attempt_at = clock_timestamp(),
@@ -207,8 +209,8 @@ impl Refunds {
         Ok(self.client.execute(retry, &[&refund_no]).await? == 1)
     }
 
-    /// Requests all refunds again at once that needed an operator or wait for their next attempt, as after the merchant
-    /// has deposited money at the gateway. Returns their number.
+    /// Makes all refunds due at once that need an operator or wait for their next request, for example after the
+    /// merchant has deposited money at the gateway. Returns their number.
     pub async fn retry_all(&self) -> Result<u64, StoreError> {
         let retry = "update refunds
                      set state = 'requested', next_attempt_at = clock_timestamp(), updated_at = clock_timestamp(),
@@ -252,7 +254,7 @@ fn due_refund(row: &Row) -> Result<Option<DueRefund>, tokio_postgres::Error> {
     }))
 }
 
-fn record(row: &Row) -> Result<RefundRecord, tokio_postgres::Error> {
+fn refund_record(row: &Row) -> Result<RefundRecord, tokio_postgres::Error> {
     Ok(RefundRecord {
         refund_no: row.try_get("refund_no")?,
         order_id: row.try_get("order_id")?,

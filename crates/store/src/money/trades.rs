@@ -5,7 +5,7 @@ use crate::StoreError;
 use crate::orders::registered_order_location;
 use crate::sql::order_ids;
 
-/// Trades at gateways, by which notifications find their orders.
+/// Look-up of the order for a gateway's notification, which names only a trade number.
 #[derive(Clone)]
 pub struct Trades {
     client: Client,
@@ -18,9 +18,9 @@ impl Trades {
         Self { client }
     }
 
-    /// Returns the orders of a trade number, but at most two, which suffices to detect a trade of several orders.
-    /// Without a recorded payment, the order with this ID is returned, unless it is remote: then the shop's service
-    /// decides.
+    /// Returns the orders whose payments have this trade number, but at most two, which suffices to detect a trade of
+    /// several orders. If no payment has it, the number is taken as an order ID. That is not done for remote orders
+    /// (`is_elsewhere`), because only the shop can tell which order the trade belongs to.
     pub async fn orders_of(&self, gateway: &str, trade_no: &str) -> Result<Vec<OrderId>, StoreError> {
         let find = "with named as (select order_id as id from payments where trade_no = $1 and gateway = $2 limit 2)
                  select id from named

@@ -13,7 +13,8 @@ pub struct Lateness {
     pub max: Duration,
 }
 
-/// Upper bounds in seconds. The lowest are around the coalescing window, within which orders normally close.
+/// Upper bounds of the histogram's buckets, in seconds. The lowest are around the 10 ms for which a worker collects due
+/// orders into a batch, because orders normally close that soon.
 pub const LATENESS_BOUNDS_S: [f64; 14] =
     [0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 15.0, 60.0, 300.0, 1800.0, 7200.0];
 

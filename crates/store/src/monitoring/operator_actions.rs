@@ -1,4 +1,6 @@
-//! Record of what operators did in the console, and of what was refused.
+//! Log of the actions that operators take in the console. An action is stored with `begin` before it runs, reports its
+//! `progress` while it runs, and gets its result with `end`. An action that was not allowed is stored with `refused`
+//! instead.
 
 use std::time::Duration;
 
@@ -97,7 +99,8 @@ impl OperatorActions {
         Self { client }
     }
 
-    /// Records that an action begins. Of doctor and audit, only one each may run in all processes.
+    /// Records that an action begins. The actions `doctor.run` and `audit.run` may each run only once at a time in the
+    /// whole deployment, so a second one does not begin.
     ///
     /// # Errors
     /// [`StoreError`] if the action cannot be recorded. It must not begin then.
@@ -106,7 +109,8 @@ impl OperatorActions {
             if let Some(id) = self.insert(action, "begun", None).await? {
                 return Ok(ActionStart::Started(id));
             }
-            // Another one is recorded. It may be abandoned, or end at this moment.
+            // The same action is already stored as begun. If that run was abandoned, or ends at this moment, the query
+            // below finds no row, and the loop tries the insert again.
             self.fail_abandoned(Some(&action.action), ACTION_DEAD_AFTER).await?;
             let condition = "where state = 'begun' and action = $1 order by id desc limit 1";
             if let Some(row) = self.rows(condition, &[&action.action]).await?.pop() {

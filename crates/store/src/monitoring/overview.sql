@@ -1,5 +1,7 @@
--- Counts what the start page of the console shows. $1: `COUNT_MAX + 1`, which limits the index entries that each part reads.
+-- Counts what the start page of the console shows. Each part of the `from` list returns one row with a count and the time of its oldest
+-- item, and `Overview` in overview.rs describes them. $1 is `COUNT_MAX + 1`, which limits the index entries that each part reads.
 -- Orders that were due before `held_before` do not count as overdue during or after a watch, because they wait for an operator.
+-- The last part repeats the condition of the partial index `refunds_to_follow_up` before its own condition on `state`.
 select clock_timestamp() as now,
     overdue.count as overdue_count, overdue.oldest as overdue_oldest,
     due_in_an_hour.count as due_in_an_hour_count, due_in_an_hour.oldest as due_in_an_hour_oldest,

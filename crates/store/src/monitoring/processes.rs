@@ -1,6 +1,6 @@
-//! Heartbeats of the running processes, and totals of their work per minute. A page of the console is served by one
-//! process, which knows only its own counters and circuit breakers. Prometheus is no source for it, because some shops
-//! have none.
+//! Heartbeats of the running processes, and totals of their work per minute. They are stored in the database, because
+//! the process that serves a page of the console has only its own counters and circuit breakers in memory. The console
+//! cannot read them from Prometheus, because some shops do not run it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -34,8 +34,9 @@ pub struct Heartbeat {
     pub roles: Vec<String>,
     /// Time at which the process started.
     pub started_at: OffsetDateTime,
-    /// True for the first heartbeat, for which all work since the start is new. If the row is missing at a later
-    /// heartbeat, it is unknown what is new, so nothing is added to the totals.
+    /// True for the first heartbeat of the process. The totals per minute grow by the difference between a heartbeat
+    /// and the stored one before it. If none is stored, a first heartbeat counts in full. A later one adds nothing,
+    /// because its row was deleted and the difference is unknown.
     pub is_first: bool,
     /// True if the process leads the sweep.
     pub sweep_leader: bool,
@@ -150,8 +151,7 @@ impl Processes {
         Ok(self.client.execute("delete from processes where id::text = $1", &[&id]).await? > 0)
     }
 
-    /// Removes a silent process, so that it is not reported as missing. Returns true if there is one with this
-    /// ID.
+    /// Removes a silent process, so that it is not reported as missing. Returns false if no silent process has this ID.
     pub async fn remove_silent(&self, id: &str) -> Result<bool, StoreError> {
         let silent_s = SILENT_AFTER.as_secs_f64();
         let delete =
@@ -179,6 +179,7 @@ impl Processes {
             let at: OffsetDateTime = row.try_get("minute")?;
             let lateness = lateness(row.try_get("late")?, row.try_get("late_max_ms")?);
             let fired = unsigned(row.try_get("fired")?);
+            // The table has a row per minute and process, so the rows of the same minute are added up.
             match found.last_mut().filter(|minute| minute.at == at) {
                 Some(minute) => {
                     minute.lateness.add(&lateness);

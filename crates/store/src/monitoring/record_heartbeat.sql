@@ -26,6 +26,8 @@ heartbeat as (
     set seen_at = clock_timestamp(), roles = excluded.roles, sweep_leader = excluded.sweep_leader, held_orders = excluded.held_orders,
         counters = excluded.counters, circuits = excluded.circuits, late = excluded.late, fired = excluded.fired, rescued = excluded.rescued
 ),
+-- $11, $13 and $14 count since the start of the process, so the stored values are subtracted. Without a stored row, a first heartbeat
+-- counts in full, and a later one adds nothing, because its earlier work is already in the totals.
 increase as (
     select array(
                select n - coalesce(before.late[place], case when $15::boolean then 0 else n end) from unnest($11::bigint[]) with ordinality total (n, place) order by place

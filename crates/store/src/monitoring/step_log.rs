@@ -1,6 +1,9 @@
 //! Log of the steps of single orders (`order_trail`), for operators. A step is something that happened without changing
 //! the order, such as a query to its gateway. No order depends on the log: steps are written in batches, and in a burst
 //! some are left out, because writing all of them would cost about a fifth of the throughput.
+//!
+//! `StepLog::record` puts steps into a channel without waiting, and `StepLogWriter::run` stores them. `order_steps`
+//! reads them for the console, and `delete_old_steps` removes them after a week.
 
 use std::num::NonZeroU32;
 use std::sync::atomic::{AtomicU64, Ordering};

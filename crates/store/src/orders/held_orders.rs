@@ -12,8 +12,10 @@ pub async fn close_held_orders(client: &Client, with_stock: bool) -> Result<i64,
 }
 
 /// Releases the held orders in the shop's own tables, so that the search for orders (crate `remote`) arms them. Returns
-/// their number.
-/// Returns `None`, and changes nothing, if the tables have not been read yet.
+/// their number, or `None` if the search has not read the tables yet; nothing is changed then.
+///
+/// The search skips orders that were due before `order_book.old_before`, and stores their number in `old_orders`.
+/// Clearing `old_before` therefore releases them. Held orders that already have a row in `orders` are released too.
 pub async fn close_held_shop_orders(client: &Client) -> Result<Option<i64>, StoreError> {
     let is_read: bool =
         client.query_value("select exists (select from order_book where old_orders is not null)", &[]).await?;

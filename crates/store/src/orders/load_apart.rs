@@ -8,7 +8,8 @@ use crate::{ItemReply, LoadedOrder, OrderStore, StoreError};
 const LOAD_MAX: usize = 256;
 
 /// Loads orders so that a faulty one does not keep the others from loading: a call that fails is repeated in halves,
-/// and an order that fails alone is left out. Reminders and the crate `remote` use it, which have no message to park.
+/// and an order that fails alone is left out. Reminders and the crate `remote` use this function. Unlike the worker's
+/// pipelines, they have no message that they could park for a faulty order.
 pub async fn load_apart(
     store: &dyn OrderStore,
     ids: &[OrderId],

@@ -1,11 +1,11 @@
-//! Registered location of the orders. A process with another setting would take rows about remote orders for orders and
-//! close them without the shop's service. All processes therefore compare their setting with the location in the
-//! database.
+//! Registered location of the orders: Overdue's PostgreSQL, the shop's service, or the shop's tables. For remote
+//! orders, the table `orders` has only copies. A process with a wrong setting would take these for the real orders, and
+//! close them without the shop. All processes therefore compare their setting with the location in the database.
 //!
 //! The location is the only row of the table `order_book`, in which `is_elsewhere` means remote.
 //!
-//! A deployment has one location for all orders. If the ID selected it, a mistyped ID would be searched in the wrong
-//! place, and a slow service of the shop would hold up the orders of the database.
+//! A deployment has one location for all orders. If an order's ID selected the location, a mistyped ID would be
+//! searched in the wrong place, and a slow service of the shop would hold up the orders of the database.
 
 use database::Client;
 
@@ -29,7 +29,7 @@ pub enum LocationConflict {
     /// Another location is registered.
     #[error("all processes use orders {}, but {}. To move the orders for all processes, run `overdue shop forget` instead; after a trial, start with an empty database", .0.place(), .0.advice())]
     Registered(OrderLocation),
-    /// Orders of this database are pending. The shop would be queried about them.
+    /// The setting names a remote location, but orders in this database are pending, and the shop does not have them.
     #[error(
         "OVERDUE_SHOP_URL or OVERDUE_SHOP_FILE is set, but orders in this database are pending, and the shop does not have them. Wait until they have ended, or give Overdue a database of its own"
     )]
@@ -86,11 +86,14 @@ pub async fn register_order_location(
         _ => None,
     };
     if registered_order_location(client).await?.is_none() {
-        // By a wrong clock, orders would be held that are not overdue.
+        // This query fails if the clocks of database and process differ. With a wrong clock, orders would be held that
+        // are not overdue.
         DatabaseClock::default().query(client).await?;
     }
     let registered = client.long_transaction(async |transaction| {
-        // During a watch all orders are held, and the switch to closing takes the place of the first start.
+        // `never` is infinity during a watch, and null otherwise. As `held_before` it holds all orders, and as
+        // `switched_at` it shows that the switch to closing is still to come. Without a watch, `overdue_first_start`
+        // returns the time before which the orders of this database are held.
         let register = "insert into order_book (is_elsewhere, held_before, switched_at, place)
                         select $1, coalesce(never, case when not $1 then overdue_first_start() end), never, $2
                         from (select (select timestamptz 'infinity' from watch_mode where ended_at is null) as never) watch
@@ -135,13 +138,13 @@ pub enum LocationReset {
     /// The registered location was deleted, so the next process that starts registers its own. The number is that of
     /// the rows about remote orders that were pending and are now cancelled.
     Done(u64),
-    /// Nothing was done, because so many orders are pending in this location.
+    /// Nothing was done, because orders are pending. The values are their number and the registered location.
     Pending(i64, OrderLocation),
 }
 
 /// Deletes the registered location, so that the next process that starts registers its own. While orders are pending,
-/// this is done only for remote orders and only if `cancel` is set: their rows are then cancelled, so that no process
-/// takes them for orders. A watch forgets the orders that it has seen.
+/// this is done only for remote orders and only if `cancel` is set. Overdue's copies of them are then cancelled, so
+/// that no process takes them for real orders. During a watch, the watched orders and trades are deleted too.
 pub async fn reset_order_location(client: &Client, cancel: bool) -> Result<LocationReset, StoreError> {
     let location = registered_order_location(client).await?.unwrap_or(OrderLocation::Database);
     let pending = client.query_value("select count(*) from orders where status = 'pending'", &[]).await?;

@@ -1,3 +1,6 @@
+//! The trait `OrderStore`, through which the worker loads, closes and pays orders. The child modules have the types of
+//! its requests and replies.
+
 mod closing;
 mod early_timeout;
 mod obstacle;
@@ -67,8 +70,8 @@ pub trait OrderStore: Send + Sync {
     /// refunds. The same money is recorded once.
     async fn record_unmatched_payments(&self, payments: &[UnmatchedPayment]) -> Result<(), StoreError>;
 
-    /// Records why orders could not be settled. Only the watch needs that: otherwise their messages are retried or
-    /// parked.
+    /// Records why orders could not be settled. Only the store of a watch implements this, for its report. Outside a
+    /// watch, the messages of such orders are retried or parked instead.
     async fn record_obstacles(&self, obstacles: &[Obstacle]) -> Result<(), StoreError> {
         let _ = obstacles;
         Ok(())
@@ -105,15 +108,16 @@ pub trait OrderStore: Send + Sync {
         Ok(HashSet::new())
     }
 
-    /// Returns timeouts to the outbox that left their lanes early, because the lanes do not keep them. Returns the
-    /// store's time, or `None` if this store has no outbox; the timeouts are then handled as they are.
+    /// Writes timeouts that left their lanes too early back into the outbox, where they wait instead: a lane that
+    /// releases messages early would do so again. Returns the store's time, or `None` if this store has no outbox, in
+    /// which case the worker handles the timeouts like any others.
     async fn return_to_outbox(&self, timeouts: &[EarlyTimeout]) -> Result<Option<ServerTime>, StoreError> {
         let _ = timeouts;
         Ok(None)
     }
 
-    /// Returns orders that have ended and have an open payment that is due for a query at its gateway, and puts off the
-    /// next query, each time further.
+    /// Returns orders that have ended but have an open payment whose next query at the gateway is due. Also schedules
+    /// the query after that one, with a delay that grows each time.
     async fn ended_with_open_payments(&self, orders_max: usize) -> Result<Vec<OrderId>, StoreError> {
         let _ = orders_max;
         Ok(Vec::new())

@@ -18,7 +18,7 @@ pub struct Pruning {
     is_dry_run: bool,
     /// Tables and partitions that are left, the next one last.
     parts: Vec<String>,
-    /// Last key of the page before.
+    /// Key of the last row of the previous page. It is empty at the start of a table or partition.
     after: String,
     /// Number of rows of the next page.
     page_rows: i32,
@@ -35,11 +35,11 @@ pub struct PruneReport {
     pub rows: BTreeMap<String, u64>,
     /// Number of orders that stay, because a foreign key or trigger of the shop refuses their deletion.
     pub refused: u64,
-    /// One of these errors.
+    /// Error of one of the refused deletions, as an example.
     pub refusal: Option<String>,
 }
 
-/// Selects the tables, or their partitions, in the order of the run. A view has none.
+/// Selects the tables, or their partitions, in the order of the run. Views are left out.
 const PARTS: &str = "
     select t.name, coalesce(p.relid, c.oid::regclass)::text as part
     from unnest('{orders, order_log, payments, refunds, order_options, idempotency_keys}'::text[])
@@ -79,8 +79,8 @@ impl Pruning {
     /// Begins a run for orders that ended longer ago than `keep`, which must be a day or more.
     ///
     /// # Errors
-    /// [`StoreError`] if the database cannot be queried, or if the clocks differ: by a wrong one, any order could be
-    /// old.
+    /// [`StoreError`] if the database cannot be queried, or if the clocks of database and process differ, because a
+    /// wrong clock could make any order seem old.
     pub async fn begin(client: &Client, keep: Duration, is_dry_run: bool) -> Result<Self, StoreError> {
         let ended_before = DatabaseClock::default().query(client).await?.now() - keep;
         let (mut parts, mut rows) = (Vec::new(), BTreeMap::new());
@@ -93,7 +93,8 @@ impl Pruning {
     }
 
     /// Handles the next page. Returns the number of its rows that were deleted or counted, or `None` at the end of the
-    /// run. Deleting uses a tenth of the time, and waits while many orders are due.
+    /// run. Unless this is a dry run, the call waits while many orders are due, and rests nine times as long as its
+    /// page took, to limit the load on the database.
     pub async fn next_page(&mut self) -> Result<Option<u64>, StoreError> {
         let Some(part) = self.parts.last().cloned() else { return Ok(None) };
         while !self.is_dry_run && self.client.query_value(IS_BUSY, &[]).await? {
@@ -126,7 +127,8 @@ impl Pruning {
         &self.report
     }
 
-    /// Handles a page, with fewer rows as long as it is too slow or has a row that another transaction holds.
+    /// Handles a page, and returns the result of `overdue_prune` with the time that it took. A page that times out or
+    /// meets a locked row is retried with half as many rows. After a quick page, the next one is a quarter larger.
     async fn prune(&mut self, part: &str) -> Result<(Row, Duration), StoreError> {
         let prune =
             "select last, deleted::text, refused, refusal from overdue_prune($1::text::regclass, $2, $3, $4, $5)";
@@ -144,8 +146,8 @@ impl Pruning {
     }
 }
 
-/// Returns true if the database has at least this many settled orders, and none was deleted within a week. With a view
-/// in place of `orders`, those count that Overdue has settled.
+/// Returns true if the database has at least this many settled orders, and none was deleted within a week. If `orders`
+/// is a view, the idempotency keys are counted instead, which stand for the orders that Overdue has settled.
 pub async fn keeps_settled_orders(client: &Client, count: i64) -> Result<bool, StoreError> {
     let keeps = "select case
         when exists (select from order_policy where pruned_at > statement_timestamp() - interval '7 days') then false

@@ -22,7 +22,7 @@ pub async fn settle_reopened_stock(client: &Client) -> Result<(), StoreError> {
     // Checkouts that need the same stock wait for each call, so calls are short and leave time in between.
     const ORDERS_PER_CALL: i32 = 200;
     const PAUSE: Duration = Duration::from_millis(50);
-    // The name of the function has "revived" for these orders, although no late payment has revived them.
+    // The SQL function calls the reopened orders "revived", although no late payment is involved.
     while client.query_value::<i64>("select overdue_settle_revived($1)", &[&ORDERS_PER_CALL]).await?
         >= ORDERS_PER_CALL.into()
     {

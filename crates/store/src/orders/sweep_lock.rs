@@ -10,8 +10,8 @@ use tokio::time::timeout;
 use crate::StoreError;
 
 /// Lock that the leader of the sweep holds. It is an advisory lock of the database on a connection of its own. If that
-/// connection ends, another process can acquire the lock. Nobody leads whose clock differs from the database's: by a wrong
-/// clock, every order or none is overdue.
+/// connection ends, another process can acquire the lock. A process does not lead if its clock differs from the
+/// database's, because a wrong clock would make all orders or none seem overdue.
 pub struct SweepLock {
     connection: ClientWrapper,
     answer_timeout: Duration,
@@ -48,6 +48,7 @@ impl SweepLock {
         }
     }
 
+    /// Evaluates an SQL condition on the lock's connection. Fails if the clocks of database and process differ.
     async fn query(&self, condition: &str) -> Result<bool, StoreError> {
         let statement = format!("select {condition}, clock_timestamp()");
         let row = timeout(self.answer_timeout, self.connection.query_one(&statement, &[])).await;
@@ -64,8 +65,8 @@ pub async fn has_sweep_leader(client: &Client) -> Result<bool, StoreError> {
     Ok(client.query_value(&format!("select exists ({})", sweep_lock_holders()), &[]).await?)
 }
 
-/// Returns a query for the connections that hold the lock. `objsubid = 1` leaves out locks with two keys whose halves
-/// are equal.
+/// Returns a query for the connections that hold the lock. `pg_locks` shows a 64-bit key in two halves, `classid` and
+/// `objid`. `objsubid = 1` leaves out advisory locks with two 32-bit keys, which use the same columns.
 pub(crate) fn sweep_lock_holders() -> String {
     format!(
         "select pid from pg_locks

@@ -1,5 +1,6 @@
--- Parks a message. If the same message is parked already, only its counter rises. The same applies if a message is parked because of its
--- orders, and a parked one has all of them. If that has only some, they move to the new row, so that each order stands once in the table.
+-- Parks a message. If the same message is parked already, only its counter rises. If the reason is that orders could not be settled ($12),
+-- messages are also compared by their orders, so that each order stands once in the table. If a parked message has all orders of the new
+-- one, only its counter rises (`known`). If it has only some, these move to the new row (`reduced`).
 -- The state `held` means that a message waits for an operator.
 --
 -- $1: reason.
@@ -14,6 +15,7 @@
 -- $10: fingerprint, a hash that all deliveries of the message share.
 -- $11: time of parking.
 -- $12: the reasons which mean that orders could not be settled; empty if $1 is none of them.
+-- The second word of a routing key is the kind of timeout. Only messages of the same kind are compared.
 with held as materialized (
     select id, orders, fingerprint from parked p
     where p.state = 'held' and p.orders && $3::text[] and p.reason = any($12::text[])

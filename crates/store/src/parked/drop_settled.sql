@@ -1,8 +1,8 @@
 -- Drops messages that were parked because their orders or timers could not be settled, if all of these have settled since. An open trade
 -- keeps the message parked, unless its gateway has reported that it has no such trade. A message that an operator has restored has a note,
--- and stays. Returns the number of checked messages, the last ID, and the number of dropped messages.
+-- and stays. Returns the number of checked messages, the ID of the last of them, and the number of dropped messages.
 --
--- $1: reasons.
+-- $1: the reasons for parking which mean that orders or timers could not be settled.
 -- $2: ID after which the search starts.
 -- $3: number of messages to check.
 --

@@ -1,5 +1,6 @@
--- Counts the parked messages that wait for an operator (`held`) by reason, for the console. $1: maximum to which each group is counted. The
--- statement reads no group as a whole: it finds each reason in the index, from the one before.
+-- Counts the parked messages that wait for an operator (`held`) by reason, for the console. $1: maximum to which each group is counted. A
+-- group may be very large, so the statement does not use `group by`: the recursive part jumps through the index from each reason to the
+-- next.
 with recursive reasons as (
     (select reason from parked where state = 'held' order by reason limit 1)
     union all

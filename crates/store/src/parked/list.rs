@@ -28,7 +28,7 @@ pub struct ParkedEntry {
     pub last_at: OffsetDateTime,
     /// State: `held`, `requeued` or `dropped`.
     pub state: String,
-    /// Reason for the last change, if no operator dropped the message.
+    /// Explanation of the last change of state, if Overdue itself dropped the message or an operator restored it.
     pub note: Option<String>,
     /// Time at which the message was requeued or dropped.
     pub changed_at: Option<OffsetDateTime>,
@@ -39,8 +39,8 @@ pub struct ParkedEntry {
 const COLUMNS: &str = "id, reason, detail, orders, times, first_at, last_at, state, note, changed_at, changed_by";
 
 impl ParkedTable {
-    /// Returns up to `count_max` messages that match the filter and the state, by ascending ID. The range starts after
-    /// its first ID and includes its last.
+    /// Returns up to `count_max` messages that match the filter and the state, by ascending ID. `range` is `(after,
+    /// until)`, and selects the IDs above `after`, up to and including `until`.
     pub async fn page(
         &self,
         filter: &ParkedFilter,

@@ -42,7 +42,7 @@ pub struct ParkedRow {
     pub last_at: OffsetDateTime,
     /// State: `held`, `requeued` or `dropped`.
     pub state: String,
-    /// Reason for the last change, if no operator dropped the message.
+    /// Explanation of the last change of state, if Overdue itself dropped the message or an operator restored it.
     pub note: Option<String>,
     /// Time at which the message was requeued or dropped.
     pub changed_at: Option<OffsetDateTime>,
@@ -56,8 +56,8 @@ pub const PARKED_RETENTION: Duration = Duration::from_hours(24);
 /// Time limit for waiting until another transaction has added its messages.
 const LOCK_TIMEOUT: &str = "10s";
 
-/// Inserts nothing. The trigger of the table waits for other transactions that add messages, so that the next statement
-/// sees these.
+/// Statement that inserts no row, but fires the table's trigger. The trigger waits for other transactions that add
+/// messages, so that the next statement of this transaction sees their messages.
 const WAIT_FOR_TURN: &str = "insert into parked (reason, routing_key, body, fingerprint, first_at, last_at)
     select '', '', '', '', now(), now() where false";
 
@@ -96,8 +96,8 @@ impl ParkedTable {
 
     /// Adds messages, all or none. If the same message, or another one with its orders, is parked already, only its
     /// counter rises. The call may wait for a moment, because messages are added one after another, and the row of a
-    /// message that is being requeued is locked until that has ended. Since no lower ID can appear later, an action on
-    /// all messages up to an ID handles only those that the operator has seen.
+    /// message that is being requeued is locked until that has ended. Adding them in turn ensures that no lower ID can
+    /// appear later, so an action on all messages up to an ID handles only those that the operator has seen.
     pub async fn add(&self, records: &[ParkRecord]) -> Result<(), StoreError> {
         let added = self.client.transaction(async |transaction| {
             transaction.batch_execute(&format!("set local lock_timeout = '{LOCK_TIMEOUT}'; {WAIT_FOR_TURN}")).await?;
@@ -122,8 +122,8 @@ impl ParkedTable {
         (from, to): (ParkedState, ParkedState),
         by: &str,
     ) -> Result<u64, StoreError> {
-        // A message that was parked again after its drop has a new row, which stays. The old one is not restored
-        // then.
+        // Changing to `held` restores a dropped message. If the same message was parked again since, it has a new row
+        // that is held, and the old row is not restored.
         let change = "update parked p set state = $3,
                           changed_at = case when $3 <> 'held' then clock_timestamp() end,
                           changed_by = case when $3 <> 'held' then $4 end,

@@ -1,5 +1,5 @@
--- Claims reminders that are due, and returns them. A reminder is needed if its order is pending with the same deadline. Others are ended at
--- once (`next_attempt_at` is null), and have `is_needed` false.
+-- Claims reminders that are due, and returns them. A reminder is needed if its order is pending with the same deadline. A reminder that is
+-- not needed is ended at once, by setting `next_attempt_at` to null, and is returned with `is_needed` false.
 --
 -- $1: maximum number of reminders.
 -- $2: seconds for which no other process claims them.

@@ -1,7 +1,7 @@
 -- Adds reminders that are due soon for orders with reminder times of their own (`order_options.remind_before`), and sets `next_look_at`,
 -- the time at which each order is read again. Returns the number of orders that were read.
 --
--- $1: seconds by which the search runs ahead.
+-- $1: seconds before its time at which a reminder is added.
 -- $2: maximum number of orders.
 with due as materialized (
     -- The default collation lets PostgreSQL use whatever index the shop's own table of orders has.
@@ -11,8 +11,8 @@ with due as materialized (
     order by next_look_at
     limit $2
 ),
--- A change of the deadline also changes next_look_at. So a row that is unchanged under its lock belongs to the deadline
--- that this statement reads.
+-- A trigger changes `next_look_at` whenever the deadline changes. A row whose `next_look_at` has changed meanwhile is skipped, because this
+-- statement would still read the old deadline.
 locked as materialized (
     select due.*
     from due
@@ -41,10 +41,12 @@ planned as (
         when is_pending then least(
             (select min(deadline - s * interval '1 second') from unnest(before_s) s where deadline - s * interval '1 second' > soon)
                 - $1 * interval '1 second',
-            -- A view has no trigger that reports a new deadline, so it is read the more often, the nearer the deadline is.
+            -- A view has no trigger that reports a new deadline, so the order is read again after a tenth of its distance from the
+            -- deadline, and after an hour at most.
             case when (select relkind not in ('r', 'p') from pg_class where oid = 'orders'::regclass)
                 then soon + least(greatest(deadline - statement_timestamp(), statement_timestamp() - deadline) / 10, '1 hour') end)
-        -- An order in a shop's tables is found a moment after its creation, and one behind a view may still be a cart.
+        -- An order that is neither pending nor ended is read again during its first day, because it may still become pending: Overdue finds
+        -- a remote order a moment after its creation, and a view may show a cart.
         when has_ended is not true and found.created_at > statement_timestamp() - interval '1 day'
             then soon + (statement_timestamp() - found.created_at) / 10
     end

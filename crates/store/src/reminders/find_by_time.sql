@@ -1,9 +1,9 @@
 -- Adds the reminders for one of the times in `OVERDUE_REMIND_BEFORE`, such as ten minutes before the deadline, for a page of pending
--- orders. Orders with times of their own, or created after that time, are left out. Returns the position of the next page, and whether
--- there may be one.
+-- orders. Orders with reminder times of their own are left out, and so are orders that were created after the reminder would have been due.
+-- Returns the position of the next page, and whether there may be one.
 --
 -- $1: seconds from the reminder to the deadline.
--- $2: seconds by which the search runs ahead.
+-- $2: seconds before its time at which a reminder is added.
 -- $3: deadline of the last order of the page before, or null to begin with the orders that are due now.
 -- $4: ID of that order.
 -- $5: maximum number of orders.

@@ -1,8 +1,8 @@
 //! Reminders before the deadline. A search adds a row for each reminder shortly before its time. A process claims the
 //! row, checks the order and its trades, and ends the row together with the event.
 //!
-//! Reminders are no messages in lanes, because their times follow from deadlines that may change, and because a worker
-//! of an older version would park such a message.
+//! Reminders do not travel as messages in lanes, because their times follow from deadlines that may change, and because
+//! a worker of an older version would park such a message.
 
 use std::time::Duration;
 
@@ -20,9 +20,11 @@ pub struct Reminders {
     clock: DatabaseClock,
 }
 
-/// Search through the pending orders for the reminders of one time, by ascending deadline.
+/// Position of a search through the pending orders, by ascending deadline. There is one search for each time in
+/// `OVERDUE_REMIND_BEFORE`, such as ten minutes before the deadline.
 #[derive(Debug, Clone)]
 pub struct ReminderSearch {
+    /// Seconds from the reminder to the deadline.
     before_s: i32,
     /// Deadline and ID of the last order that was read.
     after: Option<(OffsetDateTime, String)>,
@@ -39,7 +41,8 @@ pub struct DueReminder {
     pub before_s: i32,
 }
 
-/// Result of checking a reminder. Of the results for the trades of an order, the greatest counts.
+/// Result of checking a reminder. If the trades of an order give different results, the variant that is declared last
+/// wins.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ReminderAction {
     /// The customer has not paid, so the event is published.
@@ -50,7 +53,8 @@ pub enum ReminderAction {
     Skip,
 }
 
-/// Time by which the searches run ahead. It exceeds the time between two of them, so that no reminder waits for one.
+/// Time before a reminder is due at which the searches add its row. It exceeds the interval between two searches, so
+/// that the row exists when the reminder is due.
 const AHEAD: Duration = Duration::from_secs(2);
 
 /// Maximum number of orders that one statement reads.
@@ -94,7 +98,7 @@ impl Reminders {
         Ok(last.try_get("has_more")?)
     }
 
-    /// Adds reminders of orders that have times of their own. Returns true if there may be more.
+    /// Adds the reminders of orders that have reminder times of their own. Returns true if there may be more.
     pub async fn find_by_order(&self) -> Result<bool, StoreError> {
         let find = include_str!("find_by_order.sql");
         Ok(self.client.query_value::<i64>(find, &[&AHEAD.as_secs_f64(), &PAGE_ORDERS]).await? >= PAGE_ORDERS)

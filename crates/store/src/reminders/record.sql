@@ -8,7 +8,8 @@ with result as (
     select *, payment_deadline - before_s * interval '1 second' as remind_at
     from unnest($1::timestamptz[], $2::text[], $3::int[], $4::text[]) as result (payment_deadline, id, before_s, action)
 ),
--- The guard: a reminder is published only by the statement that ends it. Retries wait the longer, the later it is.
+-- The guard: only the statement that ends a reminder, by setting `next_attempt_at` to null, writes its event. A retry waits for a tenth of
+-- the time since the reminder was due, from a second to a minute.
 recorded as (
     update reminders r
     set next_attempt_at = case result.action when 'retry'

@@ -10,17 +10,17 @@ use crate::StoreError;
 /// `DatabaseClock` is the database's clock, compared with the clock of this process. If the two differ by more than five
 /// minutes, one of them is wrong, for example after a start without NTP, and nothing may fall due by it.
 ///
-/// Two things ensure that. This process judges only by times that have passed [`DatabaseClock::time_of_load`]. Statements
-/// that close, pay or fire compare the clocks, too, because a clock may also be set between load and change. Clones share
-/// what they know.
+/// Two checks ensure that. First, this process compares deadlines only with times that [`DatabaseClock::time_of_load`]
+/// has accepted. Second, statements that close, pay or fire compare the clocks again, because a clock may be set
+/// between load and change. Clones share their state.
 #[derive(Clone, Default)]
 pub(crate) struct DatabaseClock(Arc<Mutex<State>>);
 
 #[derive(Default)]
 struct State {
     latest: Option<ServerTime>,
-    /// First comparison that failed since the clocks agreed. Later errors repeat it, so that equal ones are not logged
-    /// each time.
+    /// First comparison that failed since the clocks agreed. Later errors repeat its text, although the measured
+    /// difference varies, so that the log can suppress them as repetitions.
     difference: Option<ClocksDiffer>,
 }
 
@@ -52,7 +52,9 @@ impl DatabaseClock {
         // A statement that refuses the change returns one row with the time, whose first column is null.
         let is_refused = row.try_get::<_, Option<&str>>(0)?.is_none();
         match checked {
+            // The clocks agreed when the statement made its change, so the change counts. Only its time is unusable.
             Err(_) if !is_refused => Ok(self.latest()),
+            // The clocks differed when the statement ran, and agree now.
             Ok(_) if is_refused => Err(StoreError::Unavailable("the database's clock has just been set".to_owned())),
             checked => checked,
         }
@@ -71,6 +73,7 @@ impl DatabaseClock {
         self.state().latest.unwrap_or_else(|| ServerTime::from(OffsetDateTime::now_utc()))
     }
 
+    /// Compares a time of the database with the clock of this process, and stores it as the latest if they agree.
     fn check(&self, now: OffsetDateTime) -> Result<ServerTime, StoreError> {
         let compared = compare_clocks(now, OffsetDateTime::now_utc());
         let mut state = self.state();

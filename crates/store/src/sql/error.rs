@@ -4,8 +4,8 @@ use database::{CallError, DatabaseError, is_conversion_error, is_refused_by_row_
 use tokio_postgres::error::SqlState;
 use trace::causes;
 
-/// Failure of a whole call to an order store. After a change has failed, its result may be unknown, so every change can
-/// be repeated safely.
+/// Failure of a whole call to an order store. A change that has failed may still have been committed. All changes are
+/// idempotent, so the caller can repeat them safely.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum StoreError {
     /// The store does not answer. The orders are not at fault: retry the call later.
@@ -27,7 +27,8 @@ pub enum StoreError {
 }
 
 impl StoreError {
-    /// Converts the refusal of a call without orders, which would be that of every order.
+    /// Converts `Refused` to `Misconfigured`. It is for test calls without orders: if such a call is refused, a call
+    /// for any order would be.
     pub(crate) fn of_all_orders(self) -> Self {
         match self {
             Self::Refused(text) => Self::Misconfigured(text),
@@ -36,7 +37,8 @@ impl StoreError {
     }
 }
 
-/// Failure of a call to the database.
+/// Failure of a call to the database. Unlike `StoreError`, to which it converts, it keeps a lock timeout apart, so that
+/// `OrderLocks` can continue without the locked rows.
 #[derive(Debug)]
 pub(crate) enum Failure {
     /// The server did not answer.
@@ -47,7 +49,7 @@ pub(crate) enum Failure {
     Locked(String),
     Slow(String),
     Refused(String),
-    /// The deployment only watches.
+    /// The database has refused a change because a watch is on.
     Watching(String),
 }
 
@@ -103,7 +105,8 @@ fn failure(error: &tokio_postgres::Error) -> Failure {
     };
     let text = format!("{} (SQLSTATE {})", db.message(), db.code().code());
     match db.code() {
-        // Each order would be refused. A new connection names the tables.
+        // Row security affects all orders, so none is at fault. The check of the next new connection reports the tables
+        // that have it (`database/src/row_security.rs`).
         _ if is_refused_by_row_security(error) => Failure::Unavailable(text),
         code if *code == SqlState::INSUFFICIENT_PRIVILEGE => {
             Failure::Refused(format!("{text}; docs/database-roles.sql lists the rights that each role needs"))

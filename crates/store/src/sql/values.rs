@@ -6,7 +6,7 @@ use tokio_postgres::types::ToSql;
 
 use crate::StoreError;
 
-/// Arguments that a function has made for a statement: each is an array with a value per order, or a single value.
+/// Owned arguments of a statement. Each is an array with a value per order, or a single value.
 pub(crate) type Columns<'a> = Vec<Box<dyn ToSql + Sync + Send + 'a>>;
 
 /// Borrows arguments as the driver needs them.

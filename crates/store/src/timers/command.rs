@@ -25,8 +25,8 @@ pub struct TimerCommand {
 
 impl Timers {
     /// Arms and cancels timers. `commands` has each timer once. A command has no effect if its version is not higher
-    /// than that of an earlier one. Timers that another transaction holds are left out. `trace` is the trace of the
-    /// timers.
+    /// than that of an earlier one. A timer that another transaction holds is not changed, and its reply is `Locked`.
+    /// `trace` is stored with the timeouts that the commands create.
     pub async fn command(&self, commands: &[TimerCommand], trace: Option<&TraceParent>) -> TimerReply<()> {
         let (kinds, subjects) = names(commands.iter().map(|command| &command.id));
         let trace = trace.map(TraceParent::as_str);

@@ -35,7 +35,8 @@ const ATTEMPT_INTERVAL: Duration = Duration::from_millis(20);
 
 impl Timers {
     /// Fires timers that are still armed and as they were loaded: one statement marks them as fired and writes their
-    /// events. Timers that another transaction holds for long are left out. `trace` is the trace of the events.
+    /// events. A timer that another transaction holds is retried for `ATTEMPTED_FOR`, and then its reply is `Locked`.
+    /// `trace` is the trace of the events.
     pub async fn fire(&self, requests: &[FireRequest], trace: Option<&TraceParent>) -> TimerReply<FiredTimer> {
         let until = Instant::now() + ATTEMPTED_FOR;
         let mut reply = self.fire_free(requests, trace).await?;
@@ -77,6 +78,7 @@ impl Timers {
             let item = lateness.map_or(ItemReply::Changed, |lateness| ItemReply::Done(FiredTimer { lateness }));
             items.insert(id, item);
         }
+        // `fire.sql` returns no row for a timer that it could not lock.
         for FireRequest { id, .. } in requests {
             let held = || ItemReply::Locked("another transaction holds the timer".to_owned());
             items.entry(id.clone()).or_insert_with(held);

@@ -1,5 +1,5 @@
--- Fires timers, and writes their events. Returns the timers that have fired and, without a lateness, those that have changed since they
--- were loaded. Timers that another transaction holds are missing. If the clocks differ, returns a row without a name.
+-- Fires timers, and writes their events. Returns a row for each timer that has fired, and a row with a null `late_s` for each that has
+-- changed since it was loaded. Timers that another transaction holds get no row. If the clocks differ, the only row has a null `kind`.
 --
 -- $1 text[]         kinds
 -- $2 text[]         subjects

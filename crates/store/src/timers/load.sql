@@ -1,5 +1,5 @@
 -- Returns timers as they are now. $1: kinds. $2: subjects. A name without a timer has a null state. `now` is read per
--- row, because the time of the statement is that of its start.
+-- row, because `statement_timestamp()` stays at the start of the statement.
 select wanted.kind, wanted.subject, t.state, t.due_at, t.revision, clock_timestamp() as now
 from unnest($1::text[], $2::text[]) as wanted (kind, subject)
 left join timers t on t.kind = wanted.kind and t.subject = wanted.subject

@@ -78,7 +78,7 @@ impl Timers {
         Ok(TimerPage { ids, next: PageCursor::end(&rows, page.orders_max)? })
     }
 
-    /// Deletes up to `count_max` timers that fired or were cancelled longer ago than this. Returns their number.
+    /// Deletes up to `count_max` timers that fired or were cancelled longer ago than `kept_for`. Returns their number.
     pub async fn delete_ended(&self, kept_for: Duration, count_max: usize) -> Result<usize, StoreError> {
         let (kept_s, count_max) = (kept_for.as_secs_f64(), bigint(count_max));
         let statement = "delete from timers where ctid = any(array(

@@ -21,7 +21,8 @@ pub struct Comparison {
     pub would_close: OrderGroup,
     /// Times from their deadline to that close.
     pub close_delays: Option<Delays>,
-    /// The same for those that neither waited for a gateway nor lacked a message.
+    /// Times from deadline to close of only those orders that had a timeout and no trade, and were seen before their
+    /// deadline. They show Overdue's own speed, without gateways and the sweep.
     pub direct_delays: Option<Delays>,
     /// Orders that the shop has closed, too.
     pub also_closed: OrderGroup,
@@ -54,9 +55,10 @@ pub struct Comparison {
 pub struct KnownTrades {
     /// Name of the gateway.
     pub gateway: String,
-    /// Number of paid orders about which it has answered, without those whose payment another gateway has.
+    /// Number of orders that are paid in the shop and about which the gateway has answered. Orders that were paid at
+    /// another gateway are left out.
     pub paid_orders: i64,
-    /// Number of those whose trade it has.
+    /// Number of these orders for which the gateway has reported a trade.
     pub known: i64,
 }
 
@@ -204,6 +206,7 @@ pub async fn compare(
     })
 }
 
+/// Returns the orders of a group that have the latest deadlines. `group` is one of `NAMES`.
 async fn orders_of(
     snapshot: &Transaction<'_>,
     group: &str,
@@ -229,7 +232,8 @@ fn delays(row: &Row, column: &str) -> Result<Option<Delays>, StoreError> {
     })
 }
 
-/// Returns those of these orders that the watch has seen, each with true if it has had a timeout.
+/// Returns those of these orders that the watch has seen, each as its ID and a flag that is true if the order has had a
+/// timeout.
 pub async fn watched_among(client: &Client, ids: &[&OrderId]) -> Result<Vec<(String, bool)>, StoreError> {
     let ids: Vec<&str> = ids.iter().map(|id| id.as_str()).collect();
     let find = "select order_id, has_timeout from watched_orders where order_id = any($1)";

@@ -1,5 +1,5 @@
--- Sorts the watched orders into the groups of `Comparison`, with a column per group. Statements in comparison.rs continue
--- it. $1: time before which orders are left out, or null.
+-- Sorts the watched orders into the groups of `Comparison`, with a column per group. This file is only a `with` clause, to which
+-- comparison.rs appends a `select`. $1: time before which orders are left out, or null.
 with watched as not materialized (
     select w.*, w.status in ('closed', 'cancelled', 'deleted') as is_closed,
            w.payment_deadline >= m.begun_at as is_due_in_watch, coalesce(m.ended_at, statement_timestamp()) as now,
@@ -7,7 +7,8 @@ with watched as not materialized (
     from watched_orders w, watch_mode m
     where greatest(w.payment_deadline, w.ended_at, w.problem_at) >= $1::timestamptz or $1 is null
 ),
--- The shop's job gets as much time as it has ever taken, up to an hour.
+-- The shop's job is whatever closes unpaid orders in the shop. `time_max` is the longest delay after a deadline with which it has closed an
+-- order, up to an hour. An order counts as `never_closed` only after that delay.
 job as (
     select least(coalesce(max(ended_at - payment_deadline), '0'), interval '1 hour') as time_max
     from watched where decision = 'close' and is_closed and is_due_in_watch
@@ -24,7 +25,8 @@ grouped as not materialized (
            was_due and not has_timeout and is_due_in_watch
                and (decision is not null or payment_deadline < now - interval '10 seconds') as without_timeout,
            problem_kind = 'order' as would_park,
-           -- An order that has ended without an open trade is not queried again, so any later answer counts for it.
+           -- An ended order without a planned query never gets an answer of its own, so it counts as unanswered only until a gateway
+           -- answers about any order.
            problem_kind = 'gateway'
                and (status = 'pending' and decision is null or next_query_at is not null
                     or problem_at > (select coalesce(max(answered_at), '-infinity') from watched_trades)) as unanswered,

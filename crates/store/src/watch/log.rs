@@ -10,7 +10,8 @@ use time::OffsetDateTime;
 use crate::sql::order_ids;
 use crate::{Obstacle, ObstacleKind, Payment, StoreError, TradeNote};
 
-/// Record of the watch. Times are those of the place of the orders, whose clock decides about deadlines.
+/// Tables of the watch. The parameter `now` of its methods is the time of the order store, that is, of PostgreSQL or
+/// the shop, because that clock decides about deadlines.
 #[derive(Clone)]
 pub struct WatchLog {
     pub(super) client: Client,
@@ -32,7 +33,7 @@ pub struct OrderReading {
 pub struct WatchedState {
     /// Status that Overdue would have given the order.
     pub decision: Option<OrderStatus>,
-    /// True if the gateways are to be queried although the order has ended, or would have.
+    /// True if the gateways are to be queried although the order has ended in the shop, or Overdue would have ended it.
     pub needs_query: bool,
     /// Time at which the watch first saw the order.
     pub seen_at: OffsetDateTime,
@@ -65,6 +66,7 @@ impl WatchLog {
     }
 
     /// Records orders as they were read, and returns what is known about them. `orders` has each ID once.
+    /// `is_by_message` is true if a message caused the reading, which shows that the orders have a timeout.
     pub async fn record_readings(
         &self,
         orders: &[OrderReading],
@@ -141,7 +143,7 @@ impl WatchLog {
         Ok(())
     }
 
-    /// Records why orders cannot be settled. The next decision about an order removes that.
+    /// Records why orders cannot be settled. The next decision about an order removes its obstacle.
     pub async fn record_obstacles(&self, obstacles: &[Obstacle]) -> Result<(), StoreError> {
         if obstacles.is_empty() {
             return Ok(());
@@ -164,7 +166,8 @@ impl WatchLog {
         Ok(())
     }
 
-    /// Returns the default gateway for those of these orders whose ID it accepts as a trade number.
+    /// Returns the name of the default gateway by order ID, for those of these orders whose ID is a valid trade number
+    /// at that gateway.
     pub async fn default_gateways(&self, ids: &[&OrderId]) -> Result<HashMap<String, String>, StoreError> {
         if ids.is_empty() {
             return Ok(HashMap::new());

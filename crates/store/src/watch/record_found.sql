@@ -21,7 +21,8 @@ recorded as (
            greatest(deadline + interval '1 second', clock_timestamp())
     from found
     order by id collate "C"
-    -- The list may be older than the row, so a reading decides about an order that is known.
+    -- The list in which an order was found may be older than its row. So an order that has a status keeps its status and deadline, and is
+    -- read again at once (record_readings.sql).
     on conflict (order_id) do update
     set has_timeout = w.has_timeout or excluded.has_timeout, status = coalesce(w.status, excluded.status), listed_deadline = excluded.listed_deadline,
         payment_deadline = case when w.status is null then excluded.payment_deadline else w.payment_deadline end,

@@ -5,10 +5,10 @@
 -- $3: trade numbers.
 -- $4: findings, as in trade_notes.sql.
 -- $5: true if the gateway has the trade.
--- $6: time of the answers, by the clock of the place of the orders.
+-- $6: time of the answers, by the clock of the order store (PostgreSQL or the shop).
 --
 -- Trades stay open when the shop closes their order, or when Overdue would have. The customer may still pay, so they are
--- queried once more after a quarter of an hour. Trades of a paid order are, too, because the answer may be older than
+-- queried once more after a quarter of an hour. Trades of a paid order are queried once more as well, because the answer may be older than
 -- the payment.
 with note as (
     select * from unnest($1::text[], $2::text[], $3::text[], $4::text[], $5::boolean[]) as note (id, gateway, trade_no, finding, is_seen)

@@ -1,5 +1,5 @@
--- Records for the watch a payment that a gateway has reported, and whether it would need an operator. Returns true if it would pay its
--- order.
+-- Stores in `watched_orders` a payment that a gateway has reported. A pending order without a decision gets the decision `pay`. If the
+-- payment would need an operator, `problem` gets the reason. Returns true if this call has made the decision `pay`.
 --
 -- $1: order ID.
 -- $2: gateway.
@@ -8,7 +8,7 @@
 -- $5: time of the payment, or null.
 -- $6: amount.
 -- $7: currency.
--- $8: time of the answer, by the clock of the place of the orders.
+-- $8: time of the answer, by the clock of the order store (PostgreSQL or the shop).
 -- $9: true if Overdue can record a payment that the shop has missed.
 update watched_orders w
 set gateway = $2, trade_no = $3, transaction_id = $4, paid_at = $5, amount_minor = $6, currency = $7, next_query_at = null,
@@ -20,7 +20,8 @@ set gateway = $2, trade_no = $3, transaction_id = $4, paid_at = $5, amount_minor
         lateral (select case
             when decision = 'pay' and w.status <> 'paid' and not $9::boolean
                 then 'the shop has missed the payment, and its file has no way to record it (docs/mysql.md)'
-            -- In the tables of a shop, Overdue refunds only orders that it has closed itself.
+            -- If the orders are in a shop's own tables (`place` is set), Overdue refunds only orders that it has closed itself. It could
+            -- not have closed an order that was never seen pending after its deadline (`was_due`).
             when w.status in ('closed', 'cancelled') and not w.was_due and (select place is not null from order_book where is_only)
                 then 'the shop has ended the order without its payment: refund it, or correct `paid` in the shop file'
             -- The order may have been paid in another way, which record_payments.sql calls `disputed`.

@@ -4,11 +4,13 @@
 -- $2: statuses; `unknown` if the shop has no such order.
 -- $3: deadlines, or null.
 -- $4: true for orders with a trade that may still bring in money.
--- $5: time of the reading, by the clock of the place of the orders.
--- $6: true if a message has brought the orders.
+-- $5: time of the reading, by the clock of the order store (PostgreSQL or the shop).
+-- $6: true if a message caused the reading, which shows that the orders have a timeout.
 --
 -- Rows are locked by ascending ID, as in all statements of the watch. An order that the shop opens again with another
--- deadline starts anew. Otherwise a decision stays with its deadline, because Overdue would have acted on it.
+-- deadline starts anew (`is_new`). Otherwise an order with a decision keeps the decision and its deadline, because Overdue would have acted
+-- on them. `ends` is true if the stored row does not show the order as ended yet. `was_due` is true if the order was seen pending after its
+-- deadline.
 with reading as (
     select r.*, r.status = 'pending' as is_pending,
            -- Only Overdue's own tables and views have the time at which an order ended.
@@ -19,8 +21,8 @@ with reading as (
 recorded as (
     insert into watched_orders as w (order_id, status, payment_deadline, has_timeout, has_trades, was_due, ended_at, next_read_at, next_query_at)
     select id, status, deadline, $6, has_trades, is_pending and deadline <= $5, case when not is_pending then ended_at end,
-           -- An overdue order is read again after a tenth of its delay, but a second at least and an hour at most. The time at which the
-           -- shop ends it is known that exactly.
+           -- An overdue order is read again after a tenth of its delay, but a second at least and an hour at most. This interval is the
+           -- precision with which the watch learns when the shop has ended the order.
            case when is_pending then
                clock_timestamp() + greatest(deadline - $5, interval '0') + least(greatest(($5 - deadline) / 10, interval '1 second'), interval '1 hour')
            end,

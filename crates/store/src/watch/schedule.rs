@@ -13,8 +13,8 @@ use crate::{CATCH_UP, OverduePage, PageCursor, PageRequest, PendingOrder, StoreE
 const ORDERS_MAX: usize = 2048;
 
 impl WatchLog {
-    /// Records orders that a search has found, with the deadlines of those that are pending. Those that are due at
-    /// `arm_from` or later get a timeout, unless they have one.
+    /// Records orders that a search has found in the shop, both pending and ended ones. Pending orders that are due at
+    /// `arm_from` or later get a timeout, unless they have one. With `None`, no order gets a timeout.
     pub async fn record_found(
         &self,
         pending: &[PendingOrder],
@@ -71,19 +71,20 @@ impl WatchLog {
         Ok(())
     }
 
-    /// Returns orders that are to be read again, to see whether the shop has ended them. If the reading fails, they
-    /// return later.
+    /// Returns orders that are to be read again, to see whether the shop has ended them. If the reading fails, a later
+    /// call returns them again.
     pub async fn claim_readings(&self, orders_max: usize) -> Result<Vec<OrderId>, StoreError> {
         self.claim("next_read_at", orders_max).await
     }
 
-    /// Returns orders that have ended, or would have, and whose gateways are to be queried. Without an answer, they
-    /// return later.
+    /// Returns orders whose gateways are to be queried, and that have ended in the shop or that Overdue would have
+    /// ended. If no answer is recorded, a later call returns them again.
     pub async fn claim_queries(&self, orders_max: usize) -> Result<Vec<OrderId>, StoreError> {
         self.claim("next_query_at", orders_max).await
     }
 
-    /// Returns orders whose time in this column has come, and puts it off: the older an order is, the further.
+    /// Returns the orders whose time in `column` has come, and postpones that time. The delay is a quarter of the time
+    /// since the order was due or first seen, whichever is later, and ten seconds at least.
     async fn claim(&self, column: &str, orders_max: usize) -> Result<Vec<OrderId>, StoreError> {
         let claim = format!(
             "with due as materialized (
@@ -99,8 +100,8 @@ impl WatchLog {
         order_ids(&self.client.query(&claim, &[&bigint(orders_max)]).await?, "order_id")
     }
 
-    /// Returns a page of overdue orders without a decision. Orders that a switch at the start of the watch would have
-    /// held are left out.
+    /// Returns a page of overdue orders without a decision. Orders that were due more than `CATCH_UP` before the watch
+    /// began are left out, because Overdue would have held them for an operator instead of closing them.
     pub async fn undecided(&self, page: &PageRequest) -> Result<OverduePage, StoreError> {
         let (deadline, id) = PageCursor::start(page.after.as_ref());
         let find = "select order_id as id, payment_deadline::text as exact_deadline from watched_orders

@@ -14,8 +14,8 @@ pub struct SampledItem {
     pub sku: String,
     /// Ordered quantity.
     pub quantity: String,
-    /// Available and reserved stock, each before and after a close. `None` if the order has ended, or the SKU is
-    /// missing.
+    /// Stock in this order: available before a close, available after it, reserved before, reserved after. `None` if
+    /// the order has ended, or the SKU is missing.
     pub stock: Option<[String; 4]>,
     /// Reason why a close would leave the stock wrong.
     pub problem: Option<String>,

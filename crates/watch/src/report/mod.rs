@@ -25,7 +25,8 @@ pub struct ReportRequest<'a> {
     pub reader: &'a OrderReader,
     /// Database of the shop, if it has the orders.
     pub tables: Option<&'a ShopDatabase>,
-    /// Time up to now whose orders are compared. `None` means the whole watch.
+    /// Length of the period whose orders are compared, counted back from now or from the end of the watch. `None` means
+    /// the whole watch.
     pub within: Option<Duration>,
     /// Maximum number of orders that each group lists.
     pub orders_max: u32,
@@ -36,6 +37,7 @@ pub struct ReportRequest<'a> {
 pub async fn report(period: WatchPeriod, request: ReportRequest<'_>) -> Result<Report, StoreError> {
     let ReportRequest { reader, tables, within, orders_max } = request;
     let end = period.ended_at.unwrap_or_else(OffsetDateTime::now_utc);
+    // A period that reaches back beyond 1970 stands for the whole watch, so that the subtraction cannot overflow.
     let since = within.filter(|within| *within < end - OffsetDateTime::UNIX_EPOCH).map(|within| end - within);
     let comparison = store::compare(reader.client(), since, orders_max).await?;
     let own_timeout = tables.and_then(ShopDatabase::own_timeout).map(str::to_owned);

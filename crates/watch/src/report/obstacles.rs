@@ -5,10 +5,11 @@ use store::{Comparison, KnownTrades, OrderGroup};
 
 use super::answers::Report;
 
-/// Delay of closes, in seconds, from which something is too slow.
+/// Limit in seconds for the 99th percentile of the time from deadline to close. A longer delay is an obstacle.
 const SLOW_S: f64 = 10.0;
 
-/// Number of paid orders of which a gateway must know at least one. Single ones may have been paid in another way.
+/// Minimum number of paid orders from which it is an obstacle that a gateway has none of their trades. Fewer orders
+/// prove nothing, because they may have been paid in another way.
 const PAID_ORDERS_MIN: i64 = 5;
 
 /// Returns the obstacles that the figures of a report show.
@@ -38,6 +39,7 @@ pub(super) fn find(report: &Report) -> Vec<Finding> {
     found
 }
 
+/// Returns an obstacle if the watch has not found all pending orders of the shop.
 fn of_search(report: &Report) -> Vec<Finding> {
     let advice = "start a process with the role sweep; if one runs, its log has the cause";
     match &report.pending {
@@ -51,6 +53,7 @@ fn of_search(report: &Report) -> Vec<Finding> {
     }
 }
 
+/// Returns an obstacle for each group of orders that should be empty and is not, with one order as an example.
 fn of_groups(comparison: &Comparison) -> Vec<Finding> {
     let groups = [
         (

@@ -13,17 +13,18 @@ pub struct PendingOrders {
     /// Number of pending orders that the shop lists. `None` if its service offers no list; the other numbers are then
     /// those of the orders that the watch has seen.
     pub in_shop: Option<u64>,
-    /// Number of those that the watch has seen.
+    /// Number of pending orders that the watch has seen.
     pub seen: u64,
-    /// Number of those that have had a row in the outbox or a message. IDs that the shop publishes over AMQP count only
-    /// once they are due.
+    /// Number of pending orders that have had a row in the outbox or a message. IDs that the shop publishes over AMQP
+    /// count only once they are due.
     pub with_timeout: u64,
-    /// Number of those that the watch has not seen although they have been overdue for minutes.
+    /// Number of pending orders that the watch has not seen although they have been overdue for minutes.
     pub missed: u64,
-    /// Number of those that would close at once if Overdue switched from watching to closing now, because they were
-    /// due within the last hour.
+    /// Number of pending orders that would close at once if Overdue switched from watching to closing now, because they
+    /// were due within the last hour.
     pub close_at_once: u64,
-    /// Number of those that were due earlier, and would be held: they would wait for `overdue order close-old`.
+    /// Number of pending orders that were due more than an hour ago, and would be held: they would wait for `overdue
+    /// order close-old`.
     pub held: u64,
 }
 

@@ -38,7 +38,7 @@ pub struct SampledChange {
 /// Number of orders in PostgreSQL that are sampled.
 const ORDERS_MAX: u32 = 5;
 
-/// Returns the sample, and the faults that it has shown.
+/// Returns the sample, and the faults that it has shown. `tables` is the shop's MySQL, if that has the orders.
 pub(super) async fn take(
     reader: &OrderReader,
     tables: Option<&ShopDatabase>,
@@ -56,6 +56,7 @@ pub(super) async fn take(
     })
 }
 
+/// Computes the changes for orders in PostgreSQL from their items and stock, without closing any.
 async fn of_postgres(client: &Client, has_pending: bool) -> Result<(StockSample, Vec<Finding>), StoreError> {
     let (mut changes, mut findings) = (Vec::new(), Vec::new());
     let items = store::stock_sample(client, ORDERS_MAX).await?;
@@ -68,8 +69,8 @@ async fn of_postgres(client: &Client, has_pending: bool) -> Result<(StockSample,
     }
     for SampledItem { order, sku, quantity, stock, problem } in items {
         let (available, reserved) = match stock {
-            Some([available, then, reserved, left]) => {
-                (format!("{available} -> {then}"), format!("{reserved} -> {left}"))
+            Some([available, available_after, reserved, reserved_after]) => {
+                (format!("{available} -> {available_after}"), format!("{reserved} -> {reserved_after}"))
             }
             None => (format!("+{quantity}"), format!("-{quantity}")),
         };

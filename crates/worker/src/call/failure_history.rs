@@ -1,4 +1,7 @@
-//! Past successes and failures of calls, which show whether an order or the order store is at fault.
+//! Past successes and failures of calls, which show whether an order or the order store is at fault. `FailureIsolator`
+//! and the resolver use the history in this order: `start_call` before a call; `record_success` after a success;
+//! `record_failing` and then `judge` after a failure. If every order fails, they call `hold_back`, which makes
+//! pipelines pause between batches until the next success.
 
 use std::collections::HashSet;
 use std::hash::Hash;
@@ -40,7 +43,8 @@ struct State<I> {
     is_holding_back: bool,
 }
 
-/// Successes before a call began. Later ones prove nothing about its failure, whose cause may have gone since.
+/// `CallStart` is the number of successes before a call began. Only these count against an order that fails in the
+/// call, because a later success may mean that an outage has just ended.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct CallStart {
     successes: u64,
@@ -158,6 +162,7 @@ impl<I: Clone + Eq + Hash + Send + Sync + 'static> FailureHistory<I> {
         retry_until.retry(problem, is_answer, ready).await.map(Result::ok)
     }
 
+    /// Stores the text that `problem` returns. A problem that continues keeps its start time.
     pub(crate) fn record_problem(&self, text: &str) {
         let mut state = self.state();
         let now = Instant::now();
@@ -176,8 +181,9 @@ impl<I: Clone + Eq + Hash + Send + Sync + 'static> FailureHistory<I> {
         self.state().failed_since.len() >= STORE_FAULT_ORDERS
     }
 
-    /// Records orders that have failed while no other order of their batch succeeded. It precedes [`Self::judge`] for
-    /// all of them, so that the first is not blamed for an outage that the last ones show.
+    /// Records orders that have failed while no other order of their batch succeeded. Callers record all such orders
+    /// before they call [`Self::judge`] for any. Otherwise the first order could be blamed before enough failures are
+    /// counted to show an outage.
     pub(crate) fn record_failing<'a>(&self, ids: impl Iterator<Item = &'a I>) {
         let failed = &mut self.state().failed_since;
         for id in ids {
@@ -188,7 +194,8 @@ impl<I: Clone + Eq + Hash + Send + Sync + 'static> FailureHistory<I> {
     }
 
     /// Decides who is at fault for a failed call about this order. `is_refusal` is false if the order store was only
-    /// slow or busy, which an outage explains however often it happens.
+    /// slow or busy. Such a failure counts against the order only if other orders succeed, because an outage could
+    /// explain any number of them.
     pub(crate) fn judge(&self, id: &I, start: CallStart, is_refusal: bool) -> Fault {
         let OrderFailures { successes, count } = self.record_failure(id);
         let is_repeated = count >= ORDER_FAULT_FAILURES;

@@ -35,7 +35,8 @@ type CallResult<R, I> = Result<Reply<R, I>, StoreError>;
 /// Number of parts into which a failed part is split. Four takes as many calls as two would, but half the rounds.
 const SPLIT: usize = 4;
 
-/// Number of failed calls after which single items are tried first, if none has succeeded: every item may fail.
+/// Number of failed calls (the batch and two levels of its parts) after which single items are tried first, if no call
+/// has succeeded. If every item fails, a few single calls show that sooner than further splitting.
 const SAMPLE_AFTER_FAILURES: usize = 1 + SPLIT + SPLIT * SPLIT;
 
 /// Retries of the whole batch while the order store is busy. If all of them fail, one of the orders may be the cause.
@@ -88,9 +89,9 @@ impl<'a, I: Clone + Eq + Hash + Display + Send + Sync + 'static> FailureIsolator
         delays: &mut Delays,
         call: &impl Fn(&'b [T]) -> BoxFuture<'b, CallResult<R, I>>,
     ) -> Result<Option<StoreError>, Interrupted> {
-        let (mut open, mut suspects) = (VecDeque::from([batch]), Vec::<Suspect<'b, T>>::new());
+        let (mut parts, mut suspects) = (VecDeque::from([batch]), Vec::<Suspect<'b, T>>::new());
         let (mut failed_calls, mut has_successes) = (0, false);
-        while let Some(part) = open.pop_front() {
+        while let Some(part) = parts.pop_front() {
             let start = self.history.start_call(has_successes);
             let busy_retries = if failed_calls == 0 { BUSY_RETRIES } else { 0 };
             let result = self.call_part(part, busy_retries, delays, call).await?;
@@ -99,8 +100,9 @@ impl<'a, I: Clone + Eq + Hash + Display + Send + Sync + 'static> FailureIsolator
                 (Ok(reply), _) => {
                     if self.record_successes(&reply) {
                         has_successes = true;
-                        // The cause of their failures may have been a passing one that affected every item.
-                        open.extend(suspects.drain(..).map(|suspect| std::slice::from_ref(suspect.item)));
+                        // The suspects are tried again, because a short outage that has now ended may have caused their
+                        // failures.
+                        parts.extend(suspects.drain(..).map(|suspect| std::slice::from_ref(suspect.item)));
                     }
                     add_reply(replies, reply, part.iter().map(id_of));
                 }
@@ -110,19 +112,19 @@ impl<'a, I: Clone + Eq + Hash + Display + Send + Sync + 'static> FailureIsolator
                 (Err(error), [item]) => suspects.push(Suspect { item, start, error }),
                 (Err(_), _) if self.retry_until.has_expired() => return Err(Interrupted),
                 (Err(_), _) => {
-                    open.extend(part.chunks(part.len().div_ceil(SPLIT)));
+                    parts.extend(part.chunks(part.len().div_ceil(SPLIT)));
                     if failed_calls == SAMPLE_AFTER_FAILURES && !has_successes {
-                        open = first_items_first(open);
+                        parts = first_items_first(parts);
                     }
                 }
             }
-            if suspects.len() >= STORE_FAULT_ORDERS || (open.is_empty() && !suspects.is_empty()) {
+            if suspects.len() >= STORE_FAULT_ORDERS || (parts.is_empty() && !suspects.is_empty()) {
                 if let Err(outage) = self.server.ready().await {
                     return Ok(Some(outage));
                 }
                 match self.judge_suspects(std::mem::take(&mut suspects), id_of, replies) {
                     Some(error @ StoreError::Refused(_)) => {
-                        self.hold_back(open.drain(..).flatten().map(id_of), replies, &error);
+                        self.hold_back(parts.drain(..).flatten().map(id_of), replies, &error);
                     }
                     Some(outage) => return Ok(Some(outage)),
                     None => {}
@@ -132,7 +134,8 @@ impl<'a, I: Clone + Eq + Hash + Display + Send + Sync + 'static> FailureIsolator
         Ok(None)
     }
 
-    /// Adds the replies for suspects. If every order fails, returns one of their errors: a refusal, if there is one.
+    /// Adds the replies for suspects. If the history shows that every order fails, returns the error of one suspect,
+    /// preferably a refusal: the caller holds the batch back after a refusal, and repeats it after other errors.
     fn judge_suspects<T, R>(
         &self,
         suspects: Vec<Suspect<'_, T>>,
@@ -223,7 +226,7 @@ impl<'a, I: Clone + Eq + Hash + Display + Send + Sync + 'static> FailureIsolator
         self.history.hold_back(&format!("every order or timer fails: {error}"));
     }
 
-    /// Locked orders are logged in one line, because each of them returns repeatedly.
+    /// Logs all locked orders in one line, because each of them is retried many times and would fill the log.
     fn log_locked<R>(&self, replies: &Reply<R, I>) {
         let mut locked = replies.items.iter().filter_map(|(id, item)| match item {
             ItemReply::Locked(why) => Some((id, why)),

@@ -4,8 +4,8 @@
 //!
 //! A batch is split in four, repeatedly, and not into single orders at once, because a faulty order must not delay the
 //! others. With one such order among 4,096, they close within a second in 18 transactions; one by one they take about
-//! 15 s. Single calls would also have to end after a few failures to spare a broken store, and would then miss the good
-//! orders behind a run of bad ones.
+//! 15 s. Calls for single orders would also have to stop after a few failures, so as not to flood a broken store. The
+//! good orders that follow several bad ones would then not be tried.
 
 pub(crate) mod failure_history;
 pub(crate) mod isolate_failures;

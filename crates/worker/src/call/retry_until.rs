@@ -10,7 +10,7 @@ use trace::Throttle;
 
 /// `RetryUntil` retries calls to a server that is unavailable, until shutdown or a time limit. The worker keeps its
 /// batch meanwhile, because a batch that was given back would be delivered again at once and count against its queue's
-/// delivery limit. Copies share their warnings, so that many waiting tasks log one.
+/// delivery limit. Copies share their warnings, so that a problem is logged once however many tasks wait.
 #[derive(Debug, Clone)]
 pub(crate) struct RetryUntil {
     shutdown: CancellationToken,

@@ -17,7 +17,8 @@ use time::OffsetDateTime;
 /// - if calls about two trades in a row fail as `Misconfigured`; for one, the order itself may be at fault;
 /// - if many calls in a row, about several trades, get no usable answer.
 ///
-/// While it is open, it admits one call at a time as a probe, and no order spends an attempt.
+/// While it is open, it admits one call at a time as a probe, and no order spends an attempt. The caller calls `admit`
+/// before each call, and `record` with the result.
 #[derive(Debug)]
 pub(crate) struct CircuitBreaker {
     gateway: String,
@@ -47,7 +48,7 @@ enum State {
     Closed {
         /// Number of calls in a row without a usable answer.
         failures: u32,
-        /// Trades of these calls, at most two.
+        /// Trades of these calls. Two are enough to show that the failures do not come from a single trade.
         failed: HashSet<String>,
         suspects: Suspects,
     },
@@ -67,12 +68,14 @@ type Suspects = HashSet<String>;
 
 const SUSPECTS_MAX: usize = 1_000;
 
-/// Additional time for which a suspect cannot be a probe, because its failure would show little.
+/// Additional wait before a call about a suspect may be the probe. Other trades are better probes, because a suspect
+/// may fail even if the gateway works.
 const SUSPECT_DELAY: Duration = Duration::from_secs(5);
 
 /// Permission to make a call. If a probe is cancelled, dropping its permit makes room for the next one.
 #[derive(Debug)]
 pub(crate) struct CallPermit<'a> {
+    /// Circuit breaker whose probe this call is. `None` means an ordinary call.
     probe_of: Option<&'a CircuitBreaker>,
 }
 
@@ -121,8 +124,8 @@ impl CircuitBreaker {
         }
     }
 
-    /// Records the result of a call; `None` means success. Returns true if a failure is the trade's own, and false if
-    /// it affects every trade.
+    /// Records the result of a call; `None` means success. Returns false if the failure affects every trade, so that
+    /// the order must not spend an attempt, and otherwise true.
     pub(crate) fn record(&self, permit: &CallPermit<'_>, about: &str, fault: Option<&GatewayFault>) -> bool {
         // `Rejected` is about a single trade or refund, and never opens the circuit breaker. Operators see it as a
         // failure of the gateway only if queries about two different trades were rejected.
@@ -164,7 +167,7 @@ impl CircuitBreaker {
                 }
                 true
             }
-            // A call that is no probe was in flight when the circuit breaker opened.
+            // This call began before the circuit breaker opened, so its result does not change the state.
             State::Open { .. } if permit.probe_of.is_none() => fault.is_none(),
             State::Open { fault: last_fault, suspects, delays, next_probe, .. } => {
                 if blames_settings || is_unusable || matches!(fault, Some(GatewayFault::RateLimited(_))) {

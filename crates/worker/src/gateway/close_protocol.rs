@@ -16,7 +16,7 @@ use super::gateway_client::{CallError, CallKind, GatewayClient};
 use super::refund_calls::is_refunded_by_overdue;
 use super::trade_answer::{TradeAnswer, TradeQuery};
 
-/// Back-off between the tries of one attempt.
+/// Back-off between tries. A try is one run of the protocol; all tries together count as one attempt of the order.
 const TRIES: Policy = Policy { initial: Duration::from_millis(200), max: Duration::from_secs(2) };
 
 /// Runs the close protocol for a trade until it has a verdict. After a transient fault the protocol starts over from
@@ -33,9 +33,10 @@ pub(crate) async fn run_close_protocol(client: &GatewayClient, query: TradeQuery
     let started_at = Instant::now();
     let mut delays = TRIES.delays();
     let mut payment = payment.clone();
-    // The shop's record `Created` does not prove that the trade exists if the gateway creates trades only when the
-    // customer opens them, or if it has reported another trade of the order: a shop may mark all of them as created at
-    // once.
+    // `Created` is the shop's claim that the trade exists; a gateway that denies such a trade needs an operator. Until
+    // the gateway has reported the trade, the claim is weakened to `Attempted` in two cases: the gateway creates trades
+    // only when the customer opens them, or it has reported another trade of the order, and the shop may have marked
+    // all trades of the order as created at once.
     if payment.prepay == Prepay::Created && !query.is_seen && (query.is_other_seen || client.gateway.has_late_trades())
     {
         payment.prepay = Prepay::Attempted;
@@ -50,7 +51,7 @@ pub(crate) async fn run_close_protocol(client: &GatewayClient, query: TradeQuery
             Err(CallError::Fault(fault)) => fault,
         };
         let is_transient = matches!(fault, GatewayFault::Transient(_) | GatewayFault::RateLimited(_));
-        // A slow gateway is left to the next attempt, because other orders wait behind this one.
+        // A slow gateway gets no further try now, because other orders wait behind this one.
         let is_slow = started_at.elapsed() >= client.settings.call_timeout;
         if !is_transient || is_slow || tries >= client.settings.tries {
             let why = fault.to_string();

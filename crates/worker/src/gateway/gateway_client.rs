@@ -109,7 +109,8 @@ impl GatewayClient {
         self.update_pause(answer.as_ref().err());
         let is_of_refund = matches!(kind, CallKind::Refund | CallKind::RefundQuery);
         let is_own_fault = match &answer {
-            // Gateways report wrong settings for impossible refunds, too, such as one whose money was refunded by hand.
+            // Gateways also answer `Misconfigured` to a refund that is impossible, for example because the money was
+            // refunded by hand. That answer therefore must not open the circuit breaker.
             Err(GatewayFault::Misconfigured(_)) if is_of_refund => true,
             answer => circuit_breaker.record(&permit, about, answer.as_ref().err()),
         };

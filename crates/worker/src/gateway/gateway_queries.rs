@@ -15,7 +15,8 @@ use super::trade_answer::{TradeAnswer, TradeQuery};
 use crate::call::retry_until::Interrupted;
 
 /// `GatewayQueries` queries the gateways for one batch: all orders at the same time, but the trades of an order one by
-/// one. Queries in flight end when it is dropped.
+/// one. The resolver calls `start` for each order, and then `next_answers` until that returns an empty list. Dropping
+/// the value cancels the queries in flight.
 pub(crate) struct GatewayQueries<'a> {
     gateways: &'a Gateways,
     in_flight: JoinSet<(OrderId, Vec<TradeAnswer>)>,

@@ -13,7 +13,8 @@ pub struct GatewaySettings {
     pub calls_per_second_max: Option<NonZeroU32>,
     /// Maximum duration of a call.
     pub call_timeout: Duration,
-    /// Maximum number of tries within one attempt at an order. After a transient fault the close protocol starts over.
+    /// Maximum number of runs of the close protocol (query, close, query again) in direct succession, if transient
+    /// faults interrupt it. Together they count as one attempt of `attempts_max`.
     pub tries: u32,
     /// Times of the close protocol. A gateway may demand a higher minimum age of trades.
     pub rules: CloseRules,

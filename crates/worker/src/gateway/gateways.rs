@@ -11,8 +11,9 @@ use crate::metrics::WorkerMetrics;
 
 /// Payment gateways of this process. Clones share them.
 ///
-/// The registered accounts decide which client answers for a name in the table `payments`, because a trade belongs to
-/// the account where it began. They may change while the process runs; see [`Gateways::assign`].
+/// A trade must be queried at the merchant account where it began. In the table `payments`, the present account has the
+/// gateway's name, such as `wechat`, and a replaced one is named `wechat@account`. The table `gateways` registers the
+/// account of each name, and may change while the process runs; see [`Gateways::assign`].
 #[derive(Clone)]
 pub struct Gateways {
     accounts: Arc<Vec<Account>>,
@@ -35,7 +36,7 @@ struct Account {
 #[derive(Default, Clone)]
 struct Routes {
     clients: BTreeMap<String, Arc<GatewayClient>>,
-    /// Names of accounts that nobody can query.
+    /// Names of accounts that an operator has given up, because they cannot be queried. Their orders are parked.
     gone: HashSet<String>,
 }
 
@@ -53,8 +54,8 @@ impl Gateways {
         Self::with_previous(gateways, Vec::new(), settings)
     }
 
-    /// As [`Gateways::new`], with further accounts at these gateways, which were replaced or are to be. They answer for
-    /// the trades that began there.
+    /// As [`Gateways::new`], with further accounts at these gateways, which another account has replaced or is about to
+    /// replace. These previous accounts are queried only about the trades that began there.
     #[must_use]
     pub fn with_previous(
         gateways: HashMap<String, Arc<dyn PaymentGateway>>,
@@ -72,12 +73,13 @@ impl Gateways {
         gateways
     }
 
-    /// Assigns each account that is registered in the database to the client that has its settings. If another account
-    /// than that of this process is registered for a gateway, nothing is queried there. `places` identify the database,
-    /// so that a copy of it does not use the accounts of the original.
+    /// Assigns each account that is registered in the database to the client that has its settings. If this process
+    /// lacks the settings of a registered account, it has no client for that name, and the orders there wait. `places`
+    /// identify the database, so that a copy of it does not use the accounts of the original.
     pub fn assign(&self, registered: &[RegisteredGateway], places: &[TablePlace]) {
         let before = self.routes().clone();
         let mut routes = Routes { clients: before.clients.clone(), gone: HashSet::new() };
+        // Clients of replaced accounts (`gateway@account`) stay only if the loop finds them registered.
         routes.clients.retain(|name, _| gateway_of(name) == name);
         for gateway in registered {
             let Some(registered_account) = &gateway.account else { continue };
@@ -114,7 +116,7 @@ impl Gateways {
         Arc::new(GatewayClient::new(name, gateway, &self.settings, metrics, step_log))
     }
 
-    /// Returns true if this process has settings of no gateway.
+    /// Returns true if no gateway is configured in this process.
     pub(crate) fn is_empty(&self) -> bool {
         self.accounts.is_empty()
     }

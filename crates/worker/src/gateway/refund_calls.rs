@@ -1,6 +1,7 @@
-//! Calls to a gateway about refunds. A refund has one of two numbers: its own, which follows from order and
-//! transaction, or the earlier number, which follows from the order alone. Both are tried, because a refund keeps the
-//! number under which it was requested, and a restored database may lack that refund.
+//! Calls to a gateway about refunds. A gateway identifies a refund by a number that Overdue chooses. The refund's own
+//! number (`refund_no`) is derived from order, gateway and transaction. Refunds from before schema 25 may have the
+//! earlier number (`earlier_refund_no`), which is derived from the order alone. Both numbers are queried, because a
+//! database that was restored from a backup may lack a refund that the gateway has made under either.
 
 use order::{OrderId, Trade, TradeState};
 use payment::{GatewayFault, Refund, RefundRequest, RefundState, earlier_refund_no, refund_no};
@@ -19,9 +20,9 @@ pub(crate) async fn request_refund(
         return request_earlier(client, request, order).await;
     }
     let trade = client.call(CallKind::Query, &request.trade_no, client.gateway.query(&request.trade_no)).await?;
-    // A part may have been returned by hand.
-    let is_whole = trade.refunded_minor == 0 || trade.refunded_minor >= request.amount.minor;
-    if is_whole && (trade.state == TradeState::Refunded || trade.refunded_minor > 0) {
+    // If only a part of the payment was refunded, the shop did that by hand, because Overdue refunds whole payments.
+    let is_none_or_all = trade.refunded_minor == 0 || trade.refunded_minor >= request.amount.minor;
+    if is_none_or_all && (trade.state == TradeState::Refunded || trade.refunded_minor > 0) {
         let refund = query_refund(client, &earlier, order).await?;
         if is_made(&refund) {
             return Ok(refund);
@@ -35,8 +36,8 @@ pub(crate) async fn request_refund(
 }
 
 /// Requests a refund under its earlier number. If another shop has used this number at the same account, the gateway
-/// refuses it, and the refund gets a number of its own. Both together could not succeed, because each is for the whole
-/// payment.
+/// refuses it, and the refund gets a number of its own. The customer cannot be refunded twice, because each request is
+/// for the whole payment.
 async fn request_earlier(
     client: &GatewayClient,
     request: &RefundRequest,
@@ -50,8 +51,9 @@ async fn request_earlier(
     }
 }
 
-/// Queries a refund, which may have got a number of its own when it was requested. That number is queried first,
-/// because a payment service does not report which payment a refund belongs to.
+/// Queries a refund under its own number, and then under the number in `request`, because `request_earlier` may have
+/// used either. The own number comes first, because the earlier one may name the refund of another payment, and the
+/// answer of a shop's payment service does not show that.
 pub(crate) async fn query_refund(
     client: &GatewayClient,
     request: &RefundRequest,

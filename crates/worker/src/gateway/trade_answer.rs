@@ -22,8 +22,8 @@ pub(crate) struct TradeQuery {
     pub(crate) is_seen: bool,
     /// True if the gateway has reported another trade of the order before.
     pub(crate) is_other_seen: bool,
-    /// True if an unpaid trade is to be closed. A trade of an order that was extended after its deadline is only
-    /// queried, because the gateway may have closed it before.
+    /// True if an unpaid trade is to be closed. It is false for an order that was extended after its deadline: the
+    /// customer may still pay, and the query only finds out whether the trade was closed before the extension.
     pub(crate) closes: bool,
 }
 
@@ -66,8 +66,8 @@ impl TradeAnswers {
     /// Removes the answer about a payment that has been recorded. Returns true if answers about other trades of the
     /// order are left, so that it must be settled by them, too.
     ///
-    /// Returns false if the payment was recorded before in this batch. That left the order pending, so another round
-    /// would do the same, without end.
+    /// Returns false if this batch has recorded the same payment before. The order has then stayed pending in spite of
+    /// the payment, and further rounds would repeat that without end.
     pub(crate) fn remove_recorded(&mut self, payment: &Payment) -> bool {
         let Payment { id, gateway, trade_no, .. } = payment;
         let Some(answers) = self.by_order.get_mut(id) else { return false };
@@ -91,8 +91,8 @@ impl TradeAnswer {
         let applies = |order: &OrderFacts| {
             let pending = order.status == OrderStatus::Pending;
             let same_deadline = !pending || order.deadline == *deadline;
-            let can_change = |now: &PaymentFacts| pending || now.state != PaymentState::Paid;
-            let same = |now: &PaymentFacts| now.is_of_trade(queried) && now.prepay == queried.prepay && can_change(now);
+            let can_change = |row: &PaymentFacts| pending || row.state != PaymentState::Paid;
+            let same = |row: &PaymentFacts| row.is_of_trade(queried) && row.prepay == queried.prepay && can_change(row);
             same_deadline && order.payments.iter().any(same)
         };
         matches!(self.verdict, Verdict::Paid(_)) || order.is_none_or(applies)
@@ -107,10 +107,10 @@ impl TradeAnswer {
     /// change whether the trade is closed or exists, so that is recorded, unless the shop has begun the payment anew.
     pub(crate) fn note_after_extension(&self, order: &OrderFacts) -> Option<TradeNote> {
         let queried = &self.query.payment;
-        let is_same = |now: &PaymentFacts| now.is_of_trade(queried) && now.created_at == queried.created_at;
+        let is_same = |row: &PaymentFacts| row.is_of_trade(queried) && row.created_at == queried.created_at;
         let finding = match self.verdict {
             Verdict::Unpaid => TradeFinding::Gone,
-            // The query only checked a trade that is on record as existing, and the sweep repeats it by itself.
+            // The trade was only queried, and its existence is already on record, so a note would add nothing.
             _ if !self.query.closes && self.query.is_seen => return None,
             _ if self.exists => TradeFinding::Exists,
             _ => return None,
@@ -148,7 +148,8 @@ impl TradeAnswer {
     }
 }
 
-/// Returns the payment to record for a gateway's receipt, with the number of its refund should it be late.
+/// Returns the payment to record for a gateway's receipt, with the refund number that the order store uses if the
+/// payment is late.
 pub(crate) fn payment_of(id: &OrderId, gateway: &str, trade_no: &str, receipt: Receipt) -> Payment {
     Payment {
         id: id.clone(),

@@ -1,5 +1,7 @@
 //! Notifications: the HTTP requests by which a gateway reports a payment or a refund. To credit a trade is to record
-//! its payment for its order. Money that fits no order is recorded for an operator.
+//! its payment for its order. Money that fits no order is recorded for an operator. `take` verifies a notification,
+//! `credit_trade` finds the order of each reported trade, and `credit` checks the trade against that order and records
+//! the payment. After an error, the gateway sends the notification again.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,9 +34,10 @@ pub struct Notifications {
     refunds: Refunds,
 }
 
-/// Time after a payment during which its notification is refused if its order lives in the shop's service and has not
-/// been seen. In most cases the order falls due within this time. WeChat Pay repeats a notification for 24 hours and 4
-/// minutes (<https://pay.weixin.qq.com/wiki/doc/apiv3/apis/chapter3_2_5.shtml>), Alipay for about 25 hours.
+/// Time after a payment during which its notification gets an error if Overdue has no copy of the remote order yet. The
+/// gateway then repeats the notification, and in most cases the order falls due and is copied within this time. WeChat
+/// Pay repeats a notification for 24 hours and 4 minutes
+/// (<https://pay.weixin.qq.com/wiki/doc/apiv3/apis/chapter3_2_5.shtml>), Alipay for about 25 hours.
 const REMOTE_ORDER_WAIT: Duration = Duration::from_hours(23);
 
 /// Time after a payment during which its notification is refused if its order does not exist, because the shop's
@@ -85,8 +88,8 @@ impl Notifications {
         self.gateways.clients_of(gateway).first().map(|client| client.gateway.acknowledgement())
     }
 
-    /// Returns the client of the account that sent the notification. Payment services may share a secret, so that
-    /// several accept it: then the account that has the trade is the one.
+    /// Returns the client of the account that sent the notification. Several clients accept the signature if their
+    /// payment services share a secret. Each account is then queried, and the first that has the trade is chosen.
     async fn of_account(&self, mut parsed: Vec<Parsed>) -> Result<Parsed, NotificationError> {
         if let [(_, Notification::Trade { trade_no, .. }), _, ..] = parsed.as_slice() {
             let trade_no = trade_no.clone();
@@ -111,7 +114,7 @@ impl Notifications {
             }
             _ => return Ok(NotificationOutcome::Nothing),
         };
-        // A repeated notification, or one that a query has overtaken, records nothing.
+        // `record` returns false if an earlier notification or a query has already recorded the end of the refund.
         if self.refunds.record(refund_no, &progress).await? && matches!(progress, RefundProgress::Succeeded(_)) {
             self.gateways.metrics().refunds_arrived.inc();
         }
@@ -129,6 +132,7 @@ impl Notifications {
             outcomes.push(self.take_trade(client, notified).await);
         }
         let mut outcomes = outcomes.into_iter().collect::<Result<Vec<_>, _>>()?;
+        // `Unchanged` takes precedence, because that order stayed pending: `api/src/notify.rs` handles it separately.
         let is_unchanged = |outcome: &NotificationOutcome| {
             matches!(outcome, NotificationOutcome::Credited(_, PaymentOutcome::Unchanged))
         };
@@ -136,6 +140,7 @@ impl Notifications {
         Ok(if outcomes.is_empty() { NotificationOutcome::Nothing } else { outcomes.swap_remove(reported) })
     }
 
+    /// Credits one trade. If its money fits no order, records the money for an operator.
     async fn take_trade(
         &self,
         client: &GatewayClient,
@@ -174,6 +179,7 @@ impl Notifications {
         Ok(outcome)
     }
 
+    /// Finds the order of a trade, by the trade's number or else by its second number `other_no`, and credits it.
     async fn credit_trade(
         &self,
         client: &GatewayClient,
@@ -187,7 +193,8 @@ impl Notifications {
         match (orders.pop(), orders.pop()) {
             (None, _) => self.credit_unseen_order(client, notified).await,
             (Some(id), None) => {
-                // With the gateway's name the store loads a payment there even if the shop has recorded none.
+                // Given the gateway's name, `load` returns a payment at that gateway even if the shop has recorded
+                // none.
                 let loaded = self.store.store.load(std::slice::from_ref(&id), Some(gateway)).await?;
                 self.credit(client, id, loaded, notified).await
             }
@@ -211,18 +218,18 @@ impl Notifications {
         if let Ok(id) = OrderId::new(other_no.as_ref().unwrap_or(trade_no)) {
             let loaded = self.store.store.load(std::slice::from_ref(&id), None).await?;
             let is_this = |payment: &PaymentFacts| payment.gateway == client.name && payment.trade_no == *trade_no;
-            let is_paid_order = match loaded.items.get(&id) {
+            let may_be_its_order = match loaded.items.get(&id) {
                 Some(ItemReply::Done(loaded)) => loaded.facts.payments.iter().any(is_this),
                 reply => !matches!(reply, Some(ItemReply::Unknown)),
             };
-            if is_paid_order {
+            if may_be_its_order {
                 return self.credit(client, id, loaded, notified).await;
             }
         }
         let age = trade.paid_at.map(|at| OffsetDateTime::now_utc() - at);
         let may_appear = if self.trades.orders_are_remote().await? {
-            // A payment service may leave out the time of the payment, and repeats notifications for as long as it
-            // likes.
+            // A shop's payment service may omit the time of the payment. Its notification then always gets an error,
+            // and the service decides how long to repeat it.
             age.is_none_or(|age| age < REMOTE_ORDER_WAIT)
         } else {
             age.is_some_and(|age| age < COMMIT_WAIT)
@@ -236,6 +243,7 @@ impl Notifications {
         Ok(NotificationOutcome::UnknownOrder)
     }
 
+    /// Checks a trade against its loaded order. Records the payment if the trade is paid and matches the order.
     async fn credit(
         &self,
         client: &GatewayClient,
@@ -255,6 +263,8 @@ impl Notifications {
         }
         let has_ended = facts.status != OrderStatus::Pending;
         let is_recorded = trades.iter().any(|trade| trade.gateway == *gateway && trade.trade_no == *trade_no);
+        // An ended order needs nothing if the money was returned, or if an unknown trade was paid so long ago that its
+        // record may have been deleted.
         if has_ended && (trade.money().is_returned() || (!is_recorded && is_old(trade))) {
             return Ok(NotificationOutcome::Nothing);
         }
@@ -262,7 +272,7 @@ impl Notifications {
             Ok(expected) => expected,
             Err(detail) => return Ok(NotificationOutcome::Mismatch(id, detail)),
         };
-        // The refund of a recorded payment comes from Overdue or from the shop.
+        // The payment is on record, so Overdue or the shop has made this refund, and no operator is needed.
         if trade.state == TradeState::Refunded && expected.state == PaymentState::Paid {
             return Ok(NotificationOutcome::Nothing);
         }
@@ -348,9 +358,9 @@ fn is_recorded_before_change(payments: &[PaymentFacts], gateway: &str, trade_no:
         && of_trade.any(|payment| payment.gateway == gateway_of(gateway) && payment.state == PaymentState::Paid)
 }
 
-/// Returns the payment that a trade should make. If the order has only another trade at this gateway, the same amount
-/// is expected, because the shop may have recorded just one of its trades. An error explains why the order expects no
-/// payment there.
+/// Returns the payment, with its amount, that the order expects from this trade. If the order has only another trade at
+/// this gateway, the same amount is expected, because the shop may have recorded just one of its trades. An error
+/// explains why the order expects no payment there.
 fn expected_payment(payments: &[PaymentFacts], gateway: &str, trade_no: &str) -> Result<PaymentFacts, String> {
     let at_gateway = || payments.iter().filter(|payment| payment.gateway == gateway);
     if let Some(payment) = at_gateway().find(|payment| payment.trade_no == trade_no) {

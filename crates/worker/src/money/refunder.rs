@@ -27,8 +27,8 @@ const POLL_EVERY: Duration = Duration::from_secs(1);
 
 const CLAIM_MAX: i64 = 64;
 
-/// Duration of a claim. After that the process that made it counts as dead. It is longer than a call can take with all
-/// its waiting.
+/// Duration of a claim. When it expires, another process may claim the refund. It is longer than a call can take,
+/// including the waits for the gateway's limits.
 const LEASE: Duration = Duration::from_secs(120);
 
 /// Time during which recording the result of a step is retried, because a locked row or a busy server is soon free. The
@@ -36,7 +36,7 @@ const LEASE: Duration = Duration::from_secs(120);
 const RECORD_FOR: Duration = Duration::from_secs(10);
 
 /// Age after which a refund that is under way is mentioned in the log.
-const LONG: Duration = Duration::from_hours(7 * 24);
+const WARN_AFTER: Duration = Duration::from_hours(7 * 24);
 
 impl Refunder {
     /// Returns a refunder that starts with [`Refunder::run`].
@@ -45,7 +45,7 @@ impl Refunder {
         Self { refunds, store, gateways }
     }
 
-    /// Follows refunds until shutdown. Without gateways there is nothing else to do than to wait for that.
+    /// Follows refunds until shutdown. If no gateway is configured, it only waits for the shutdown.
     pub async fn run(self, shutdown: CancellationToken) {
         if self.gateways.is_empty() {
             return shutdown.cancelled().await;
@@ -85,7 +85,8 @@ impl Refunder {
                 None => due.reason.clone(),
             },
         };
-        // The payment is kept if the order is paid with it after all. No refund is requested then.
+        // `is_kept` is true if the shop has marked the ended order as paid with this payment. The shop keeps the money
+        // then, so no refund is requested.
         let is_kept = match due.step {
             RefundStep::Request if due.is_late && !due.is_kept => {
                 match self.store.store.is_paid_after_close(&due.order_id).await {
@@ -96,7 +97,8 @@ impl Refunder {
             _ => due.is_kept,
         };
         let answer = match due.step {
-            // An earlier request may have succeeded without an answer.
+            // A kept payment is still queried, because an earlier request may have refunded it although its answer was
+            // lost.
             RefundStep::Request if is_kept => query_refund(&client, &request, &due.order_id).await,
             RefundStep::Request => request_refund(&client, &request, &due.order_id).await,
             RefundStep::Query => query_refund(&client, &request, &due.order_id).await,
@@ -114,7 +116,7 @@ impl Refunder {
         }
     }
 
-    /// Has a refund wait until the order can be loaded.
+    /// Postpones a refund, without using an attempt, because its order cannot be loaded.
     async fn postpone(&self, due: &DueRefund, error: &StoreError) {
         let problem = Some(format!("the order cannot be loaded: {error}"));
         let wait = self.gateways.settings.unavailable_delay;
@@ -145,7 +147,7 @@ impl Refunder {
                 RefundState::Processing => RefundProgress::Again {
                     step: RefundStep::Query,
                     attempts: 0,
-                    problem: (due.age > LONG).then(|| "it has been processing for more than a week".to_owned()),
+                    problem: (due.age > WARN_AFTER).then(|| "it has been processing for more than a week".to_owned()),
                     wait: (due.age / 10).clamp(settings.back_off.initial, settings.back_off.max),
                 },
                 RefundState::NotFound => retry(RefundStep::Request, "the gateway has no such refund".to_owned(), false),
@@ -159,7 +161,8 @@ impl Refunder {
                     retry(due.step, format!("the gateway reports the unknown state {name:?}"), true)
                 }
             },
-            // Gateways also report wrong settings if a refund breaks a rule.
+            // Gateways answer `Misconfigured` not only to wrong settings, but also to a refund that breaks one of their
+            // rules.
             Err(CallError::Fault(GatewayFault::Misconfigured(detail))) => {
                 retry(due.step, format!("the gateway refuses the refund: {detail}"), true)
             }
@@ -195,7 +198,8 @@ impl Refunder {
     }
 
     /// Records the result of a step, and returns true if it was recorded. If a notification has reported the end of the
-    /// refund meanwhile, nothing is. If recording stays impossible, the claim expires, and the step is repeated.
+    /// refund meanwhile, nothing is recorded. If recording stays impossible, the claim expires, and the step is
+    /// repeated.
     async fn record(&self, refund_no: &str, progress: &RefundProgress) -> bool {
         let (mut delays, ends_at) = (Policy::RECONNECT.delays(), Instant::now() + RECORD_FOR);
         loop {

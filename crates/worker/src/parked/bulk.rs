@@ -1,5 +1,5 @@
-//! Actions of an operator on many parked messages. They handle some messages at a time, and only those that were there
-//! at the start.
+//! Actions of an operator on many parked messages. Each action works in chunks by ascending message number, and skips
+//! messages that were parked after it began.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -72,8 +72,8 @@ impl BulkProgress {
     }
 }
 
-/// Requeues parked messages without their attempts. Messages that another operator requeues at the same time are
-/// skipped.
+/// Publishes parked messages again, with their count of attempts reset. `by` names the operator. Messages that another
+/// operator requeues at the same time are skipped.
 ///
 /// A row is marked as requeued after the broker has confirmed its message. If the process dies in between, the message
 /// may be published twice.
@@ -132,8 +132,8 @@ async fn publish(
     (published, results.into_iter().find_map(Result::err))
 }
 
-/// Moves parked messages from the first of `states` to the second, and returns their number. After an error, `progress`
-/// has the number of messages that were handled.
+/// Changes the state of parked messages, for example to drop them, and returns their number. `states` is the pair of
+/// their present and their new state. After an error, `progress` has the number of messages that were handled.
 pub async fn move_parked(
     table: &ParkedTable,
     selection: &ParkedSelection,

@@ -11,13 +11,14 @@ use crate::call::retry_until::RetryUntil;
 
 /// Moves messages from the parked queue into the table `parked`, where an operator can read them. In the queue, a
 /// message can only be read by taking it out, which hides it from others. A message is acknowledged after the database
-/// has stored it.
+/// has stored it. A worker calls `run`, which also removes obsolete rows. The command line (CLI) calls
+/// `record_waiting`, which returns when the queue is empty.
 pub struct ParkedRecorder {
     broker: Broker,
     table: ParkedTable,
     publisher: Publisher,
     retry_until: RetryUntil,
-    /// Time of the last deletion, or `None` before the first.
+    /// Time of the last deletion of old rows, or `None` before the first.
     deleted_at: Option<Instant>,
     /// Time at which messages with settled orders were last dropped.
     dropped_at: Instant,
@@ -33,13 +34,13 @@ const DELETE_INTERVAL: Duration = Duration::from_hours(1);
 const DROP_INTERVAL: Duration = Duration::from_secs(5);
 const DROP_MESSAGES_MAX: i64 = 500;
 
-/// Time without a message after which a command takes the queue for empty.
+/// Time without a message after which `record_waiting` treats the queue as empty.
 const QUIET_TIME: Duration = Duration::from_millis(300);
 
-/// Maximum time that a command records messages.
+/// Maximum duration of `record_waiting`.
 const COMMAND_TIME_MAX: Duration = Duration::from_secs(10);
 
-/// Number of times that a command subscribes again after the broker has ended its subscription.
+/// Number of times that `record_waiting` subscribes again after the broker has ended its subscription.
 const RESUBSCRIPTIONS_MAX: u32 = 3;
 
 impl ParkedRecorder {
@@ -132,14 +133,15 @@ impl ParkedRecorder {
     /// are refused alone to a queue of their own. If the table accepts no message at all, or another transaction holds
     /// a lock, it fails, and all messages stay in the parked queue.
     async fn store(&mut self, messages: &[ParkedMessage]) -> Result<(), StoreError> {
-        let parkings: Vec<ParkRecord> = messages.iter().map(parking).collect();
-        match self.table.add(&parkings).await {
+        let records: Vec<ParkRecord> = messages.iter().map(park_record).collect();
+        match self.table.add(&records).await {
             Err(StoreError::Refused(_) | StoreError::Slow(_)) => {}
             result => return result,
         }
-        for (message, parking) in messages.iter().zip(parkings) {
-            match self.table.add(std::slice::from_ref(&parking)).await {
+        for (message, record) in messages.iter().zip(records) {
+            match self.table.add(std::slice::from_ref(&record)).await {
                 Err(error @ StoreError::Refused(_)) => {
+                    // The message is at fault only if the table accepts rows at all.
                     self.table.ready().await?;
                     tracing::error!(
                         %error,
@@ -185,7 +187,7 @@ impl ParkedRecorder {
     }
 }
 
-fn parking(message: &ParkedMessage) -> ParkRecord {
+fn park_record(message: &ParkedMessage) -> ParkRecord {
     ParkRecord {
         reason: message.reason.clone(),
         detail: message.detail.clone(),

@@ -1,5 +1,6 @@
-//! Steps 4 to 7 of the path of an order, for one batch. `session_loop` passes in the received messages, and
-//! acknowledges those that are returned. Follow-up messages carry the orders that need more work later.
+//! Processing of one batch: receive, decide, close and follow up (steps 4 to 7 in ARCHITECTURE.md). `session_loop`
+//! passes in the received messages, and acknowledges those that are returned. Follow-up messages carry the orders that
+//! need more work later.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,7 +23,8 @@ use crate::call::retry_until::{Interrupted, RetryUntil};
 use crate::metrics::WorkerMetrics;
 use crate::resolve::handler::{Context, Handler};
 
-/// Processes the batches of a pipeline: sorts messages, has due orders settled and publishes the follow-up messages.
+/// Processes the batches of a pipeline: sorts messages, passes due orders to the `handler`, and publishes the follow-up
+/// messages.
 pub(crate) struct BatchProcessor {
     pub(crate) kind: TimeoutKind,
     pub(crate) handler: Arc<dyn Handler>,
@@ -63,6 +65,7 @@ struct Batch<'a> {
     due: BTreeMap<TimeoutId, Attempts>,
     /// Orders that go on to another lane.
     forward: Vec<(TimeoutId, Deadline)>,
+    /// Trace contexts of the messages, to which the span of the batch is linked.
     parents: Vec<Option<TraceParent>>,
 }
 
@@ -109,6 +112,8 @@ impl BatchProcessor {
         Ok(done)
     }
 
+    /// Passes the due orders to the handler, and publishes the follow-up messages for its outcomes and for the orders
+    /// that go on to another lane.
     async fn settle(
         &mut self,
         batch: Batch<'_>,
@@ -149,7 +154,7 @@ impl BatchProcessor {
         Ok(())
     }
 
-    /// Makes later batches end in time for a broker that gives its consumers less time than expected.
+    /// Shortens later batches, so that they are acknowledged before a short `consumer_timeout` of the broker expires.
     pub(crate) fn shorten_batches(&mut self, hold_max: Duration) {
         self.limits.hold_max = hold_max;
         self.limits.prefetch_max = self.limits.prefetch_max.min(self.limits.prefetch_hurried);

@@ -16,7 +16,9 @@ use tokio::sync::futures::OwnedNotified;
 /// when the last of its orders is settled, so the broker delivers it again if the worker dies.
 ///
 /// All pipelines of a queue share one buffer: orders that fall due together are settled in one batch, whichever
-/// pipeline received them. Clones share their content.
+/// pipeline received them. Clones share their content. A session calls `join` once, and `add` for each message. Any
+/// pipeline then calls `take_due`, followed by `finish` or, after a failure, `put_back`. The session learns from
+/// `take_settled` which of its messages it may acknowledge.
 #[derive(Clone)]
 pub(crate) struct DueBuffer {
     state: Arc<Mutex<State>>,
@@ -129,8 +131,8 @@ impl DueBuffer {
         self.state().sessions.len()
     }
 
-    /// Completes when an order is added that is due sooner than all others. Orders count from the call on, not only
-    /// from the first poll.
+    /// Completes when an order is added that is due sooner than all others. The future also notices orders that are
+    /// added between this call and its first poll.
     pub(crate) fn earlier_due(&self) -> OwnedNotified {
         Arc::clone(&self.earlier_due).notified_owned()
     }

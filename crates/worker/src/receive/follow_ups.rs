@@ -1,3 +1,6 @@
+//! Turns the outcomes of a batch into follow-up messages, which carry the orders that need more work. Orders with the
+//! same next step share a message.
+
 #[cfg(test)]
 mod tests;
 
@@ -52,12 +55,12 @@ pub(crate) fn follow_ups<'a>(
 ) -> Vec<FollowUp<'a>> {
     let BatchOutcome { outcomes, rechecks, .. } = settled;
     let (mut waiting, mut handed_over) = (forwarded, Vec::new());
-    let (mut unsettled, mut parked) = (HashMap::new(), HashMap::new());
+    let (mut to_reload, mut parked) = (HashMap::new(), HashMap::new());
     for (id, outcome) in outcomes {
         match outcome {
             Outcome::Waiting(deadline) => waiting.push((id.clone(), *deadline)),
             Outcome::HandedOver(deadline) => handed_over.push((id.clone(), *deadline)),
-            Outcome::ReloadLater { attempts, when } => drop(unsettled.insert(id, (attempts, *when))),
+            Outcome::ReloadLater { attempts, when } => drop(to_reload.insert(id, (attempts, *when))),
             Outcome::Parked { reason, detail } => drop(parked.insert(id, (*reason, detail.as_str()))),
             _ => {}
         }
@@ -67,7 +70,7 @@ pub(crate) fn follow_ups<'a>(
     let mut follow_ups: Vec<FollowUp<'a>> = waiting.into_iter().map(FollowUp::Wait).collect();
     follow_ups.extend(handed_over);
     follow_ups.extend(recheck(rechecks, now));
-    follow_ups.extend(messages.iter().filter_map(|message| reload_later(message, &unsettled)));
+    follow_ups.extend(messages.iter().filter_map(|message| reload_later(message, &to_reload)));
     follow_ups.extend(messages.iter().flat_map(|message| park(message, &parked)));
     follow_ups
 }
@@ -95,12 +98,12 @@ fn recheck(rechecks: &[Recheck], now: OffsetDateTime) -> Vec<FollowUp<'static>> 
 /// together, and the latest of their times counts for all.
 fn reload_later<'a>(
     message: &'a TimeoutMessage,
-    unsettled: &HashMap<&TimeoutId, (&Attempts, RetryTime)>,
+    to_reload: &HashMap<&TimeoutId, (&Attempts, RetryTime)>,
 ) -> Option<FollowUp<'a>> {
     let mut latest: Option<(&Attempts, RetryTime)> = None;
     let mut orders = Vec::new();
     for id in &message.content.as_ref().ok()?.ids {
-        let Some((attempts, when)) = unsettled.get(id) else { continue };
+        let Some((attempts, when)) = to_reload.get(id) else { continue };
         if !orders.contains(id) {
             orders.push(id.clone());
         }

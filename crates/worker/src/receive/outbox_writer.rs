@@ -11,16 +11,17 @@ use crate::resolve::shared_store::SharedStore;
 
 /// Puts messages that left their lanes too early back into the outbox, from which the relay publishes them again later.
 ///
-/// A lane loses messages early if a policy limits it, for example, or if a foreign binding bypasses it. If the worker
-/// published them to the same lane again, they would circulate as fast as the servers can. If it held them in memory,
-/// they would use up the prefetch, and punctual messages would wait behind them.
+/// Messages arrive early if, for example, a RabbitMQ policy shortens the lane's TTL or limits its length, or if a
+/// binding that Overdue did not create bypasses the lane. If the worker published them to the same lane again, they
+/// would circulate as fast as the servers can. If it held them in memory, they would use up the prefetch, and punctual
+/// messages would wait behind them.
 pub(crate) struct OutboxWriter {
     store: SharedStore,
     metrics: WorkerMetrics,
     warnings: Throttle,
 }
 
-/// Messages that are early by less count as punctual, because clocks differ.
+/// Messages that are early by less than this count as punctual, because clocks differ.
 const EARLY_MIN: Duration = Duration::from_millis(500);
 
 /// Longest time that a message waits in the outbox before its lane is tried again.
@@ -95,7 +96,7 @@ fn outbox_rows(message: &TimeoutMessage, now: OffsetDateTime) -> Option<impl Ite
     let (kind, trace) = (message.kind(), message.traceparent());
     let mut deadlines = message.deadlines().into_iter().flatten().map(|(_, due)| due.instant());
     Some(content.ids.iter().map(move |id| {
-        // Orders past their deadline are being retried, so their next time is that of the message.
+        // An order past its deadline is waiting for a retry, so it is due when the message should have left its lane.
         let due = deadlines.next().filter(|due| *due > now).unwrap_or(until).min(due_max);
         EarlyTimeout { id: id.clone(), kind, due, wait, trace: trace.clone() }
     }))

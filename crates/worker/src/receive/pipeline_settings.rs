@@ -8,12 +8,14 @@ use crate::resolve::unknown_orders::UnknownOrders;
 /// Number of a worker's pipelines, and their limits.
 #[derive(Debug, Clone)]
 pub struct PipelineSettings {
-    /// Number of pipelines that settle orders. Each has a consumer of its own. With more shards than pipelines, each
-    /// shard has one. Each shard has one more pipeline for messages of foreign publishers.
+    /// Number of pipelines that settle orders, each with a consumer of its own. The pipelines are spread over the
+    /// shards, and their number is raised if a shard would have none. Each shard also gets one pipeline for messages of
+    /// foreign publishers.
     pub pipelines: usize,
     /// Number of additional pipelines that query gateways.
     pub gateway_pipelines: usize,
-    /// Number of additional pipelines that fire timers. A single one would use only half of the database in a burst.
+    /// Number of additional pipelines that fire timers. In a burst, a single pipeline would use only half of the
+    /// database's capacity.
     pub timer_pipelines: usize,
     /// Number of orders at which a batch is complete.
     pub batch_orders_max: usize,

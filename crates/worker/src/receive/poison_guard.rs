@@ -1,6 +1,7 @@
 use broker::TimeoutMessage;
 
-/// Keeps one poison message from sending its neighbours to the parked queue.
+/// `PoisonGuard` keeps a poison message, which breaks every session that receives it, from getting the messages around
+/// it parked. A suspect is a message that was delivered several times, and so may be poison.
 ///
 /// A message that breaks the session, or kills the process, is redelivered until the broker parks it at its delivery
 /// limit. Every message that was prefetched along with it counts as delivered, too. After a break the next session
@@ -46,7 +47,7 @@ impl PoisonGuard {
         !self.is_single() && !self.is_proven
     }
 
-    /// Restarts the count of batches, because each session has to prove itself alone.
+    /// Restarts the count of batches, because single mode ends only after enough clean batches within one session.
     pub(crate) fn begin_session(&mut self) {
         if let Some(batches) = &mut self.single_batches {
             *batches = 0;

@@ -75,7 +75,8 @@ impl<'a> SessionLoop<'a> {
         let mut linger = Duration::ZERO;
         let retry_until = self.processor.context.retry_until.clone();
         loop {
-            // One batch after each wait is enough to find out whether the server works again.
+            // While every order fails or no gateway answers, the loop pauses before each batch, which then serves as a
+            // probe.
             if let Some(wait) = self.processor.handler.pause_needed()
                 && retry_until.sleep(wait).await.is_err()
             {
@@ -118,6 +119,7 @@ impl<'a> SessionLoop<'a> {
     async fn receive(&mut self, linger: Duration) -> Result<Vec<TimeoutMessage>, SessionResult> {
         let BatchProcessor { kind, buffer, limits, context, clock, .. } = &*self.processor;
         let enough_orders = limits.orders_max * AHEAD_BATCHES * buffer.sessions();
+        // Receiving ahead needs the buffer, which is not used in single mode or for gateway queries.
         let ahead_max = if self.guard.is_single() || !kind.is_held() { 0 } else { enough_orders };
         let earlier_due = buffer.earlier_due();
         let now = clock.map(ServerTime::now);

@@ -65,7 +65,7 @@ impl SortedMessages {
 }
 
 /// Returns the earliest deadline of the message's orders, or `None` if the message is to be handled on arrival: its
-/// kind is not buffered, or a foreign publisher wrote it, whose deadlines are not trusted.
+/// kind is `gateway`, which is never buffered, or a foreign publisher wrote it, whose deadlines are not trusted.
 fn earliest_deadline(message: &TimeoutMessage) -> Option<Deadline> {
     message.deadlines().filter(|_| message.kind().is_held())?.map(|(_, due)| due).min()
 }

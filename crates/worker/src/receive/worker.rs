@@ -43,7 +43,8 @@ const GATEWAY_PREFETCH_MESSAGES: u16 = 64;
 
 const _: () = assert!(GATEWAY_ORDERS_MAX * GATEWAY_PREFETCH_MESSAGES as usize <= 4 * GATEWAY_BATCH_ORDERS_MAX);
 
-/// Maximum prefetch of such a pipeline if the broker's limit is shorter: the messages of one batch.
+/// Maximum prefetch of a pipeline that queries gateways, after the broker's `consumer_timeout` has turned out to be
+/// shorter than 30 minutes. This many messages fit into one batch.
 const GATEWAY_PREFETCH_HURRIED: u16 = 16;
 
 const _: () = assert!(GATEWAY_ORDERS_MAX * GATEWAY_PREFETCH_HURRIED as usize <= GATEWAY_BATCH_ORDERS_MAX);
@@ -101,8 +102,8 @@ impl Worker {
         let buffers: Vec<(Shard, DueBuffer)> = shards.iter().map(|shard| (shard, buffer())).collect();
         let own = buffers.iter().cycle().take(count.max(shards.count()));
         let own = own.map(|(shard, buffer)| pipeline(*shard, buffer.clone(), false));
-        // Foreign publishers have queues of their own, because they may set priorities. One pipeline per shard is
-        // enough: their batches are as large as ours.
+        // Foreign publishers have queues of their own, because they may set priorities, with which their messages would
+        // overtake Overdue's own. One pipeline per shard is enough: their batches are as large as ours.
         let foreign = shards.iter().map(|shard| pipeline(shard, buffer(), true));
         own.chain(foreign).collect()
     }

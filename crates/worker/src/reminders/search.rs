@@ -1,5 +1,7 @@
-//! Two loops that add rows to the table of reminders. `ahead` moves through the pending orders by deadline, a little
-//! ahead of the clock. `behind` starts over each time, and finds the orders that `ahead` had already passed.
+//! Two loops that add rows to the table of reminders. A reminder time is a configured interval before the deadline,
+//! such as five minutes, and each has a search of its own. `ahead` moves through the pending orders by deadline, a
+//! little ahead of the clock. `behind` starts over each time, and finds orders that appeared after `ahead` had passed
+//! their deadline.
 
 use std::time::{Duration, Instant};
 
@@ -14,7 +16,8 @@ const AHEAD_EVERY: Duration = Duration::from_secs(1);
 const BEHIND_EVERY: Duration = Duration::from_secs(5);
 const REST_FACTOR: u32 = 50;
 
-/// Adds reminders shortly before their time. Each order is read once per time.
+/// Adds reminders shortly before they are due. Each order is read once per reminder time. `find_by_order` handles the
+/// orders that have reminder times of their own.
 pub(super) async fn ahead(reminders: &Reminders, times: &ReminderTimes) {
     let (mut searches, warnings) = (searches(times), Throttle::default());
     loop {
@@ -47,14 +50,15 @@ pub(super) async fn behind(reminders: &Reminders, times: &ReminderTimes) {
     }
 }
 
-/// Returns a search per time. The time nearest to the deadline comes first, because its reminders replace missed ones.
+/// Returns a search per reminder time. The time nearest to the deadline comes first, because its reminders replace
+/// missed ones.
 fn searches(times: &ReminderTimes) -> Vec<ReminderSearch> {
     times.seconds().iter().copied().map(ReminderSearch::new).collect()
 }
 
 async fn find(reminders: &Reminders, searches: &mut [ReminderSearch]) -> Result<(), StoreError> {
-    // This call is made only because it fails if the clocks differ. By a wrong clock, a search would skip orders, and
-    // reminders that were sent could be forgotten.
+    // The result is not needed: the call fails if the clocks of this process and the database differ. With a wrong
+    // clock, a search would skip orders, and the rows of sent reminders could be deleted too early.
     reminders.next_attempt_in().await?;
     for search in searches {
         while reminders.find_by_time(search).await? {}

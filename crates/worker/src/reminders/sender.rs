@@ -17,15 +17,17 @@ pub(super) struct ReminderSender {
     pub(super) gateways: Gateways,
 }
 
-/// Limits of the time between two claims. The shorter one lets reminders share their statements.
+/// Limits of the time between two claims. The minimum lets due reminders accumulate, so that one SQL statement handles
+/// many.
 const PAUSE_MIN: Duration = Duration::from_millis(50);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 
 const CLAIM_MAX: i64 = 512;
 
-/// Duration of a claim, and the part of it in which gateways are queried.
+/// `LEASE` is the time for which claimed reminders belong to this process. Gateways are queried only during the first
+/// `QUERY_TIME_MAX` of it, so that time remains to record the results.
 const LEASE: Duration = Duration::from_secs(20);
-const QUERIES_MAX: Duration = Duration::from_secs(10);
+const QUERY_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// Number of orders whose gateways are queried at the same time. It is low, so that most of a gateway's simultaneous
 /// calls remain for closes.
@@ -63,7 +65,7 @@ impl ReminderSender {
                 return Err(error);
             }
         };
-        let (mut decided, mut queries, until) = (Vec::new(), Vec::new(), begun + QUERIES_MAX);
+        let (mut decided, mut queries, until) = (Vec::new(), Vec::new(), begun + QUERY_TIME_MAX);
         for reminder in &due {
             match trades_to_query(reminder, loaded.get(&reminder.id)) {
                 Err(action) => decided.push((reminder, action)),
@@ -79,6 +81,7 @@ impl ReminderSender {
         Ok(PAUSE_MIN.saturating_sub(begun.elapsed()))
     }
 
+    /// Stores the action for each reminder. For `Send`, the store also writes the event `order.expiring`.
     async fn record(&self, results: &[(&DueReminder, ReminderAction)]) -> Result<(), StoreError> {
         if !results.is_empty() {
             self.gateways.metrics().reminders.inc_by(self.reminders.record(results).await?);
@@ -112,7 +115,8 @@ impl ReminderSender {
     }
 }
 
-/// Returns the trades that the customer may have paid, or the action if no gateway needs to be queried.
+/// Returns the trades that the customer may have paid, or `Err` with the action if that is clear without a query. `Err`
+/// is no failure here.
 fn trades_to_query<'o>(
     reminder: &DueReminder,
     order: Option<&'o ItemReply<LoadedOrder>>,

@@ -7,7 +7,8 @@ use time::OffsetDateTime;
 
 use crate::outcome::{BatchOutcome, Outcome};
 
-/// `BatchProgress` collects the outcomes of a batch of orders or timers, which is handled in rounds.
+/// `BatchProgress` collects the outcomes of a batch of orders or timers, which is handled in rounds. Each round takes
+/// the IDs out of `open`, and either gives an ID its outcome with `end` or puts it back for the next round.
 pub(crate) struct BatchProgress<'a, I> {
     due: &'a BTreeMap<I, Attempts>,
     pub(crate) settled: BatchOutcome<I>,
@@ -31,8 +32,8 @@ impl<'a, I: Clone + Ord + Hash> BatchProgress<'a, I> {
         self.settled.outcomes.insert(id, outcome);
     }
 
-    /// Records the reply to a change of an order or timer. `outcome_of` turns a success into an outcome. `None` means
-    /// that the order or timer has changed, so the next round loads it again.
+    /// Records the reply to a change of an order or timer. `outcome_of` turns a success into an outcome. If the order
+    /// or timer has changed meanwhile, or `outcome_of` returns `None`, the next round loads it again.
     pub(crate) fn take_reply<R>(
         &mut self,
         id: I,

@@ -23,7 +23,8 @@ use crate::outcome::{BatchOutcome, Outcome};
 /// Maximum time to fire a timer at the request of a client.
 const REQUEST_TIME_MAX: Duration = Duration::from_secs(30);
 
-/// Number of rounds in which a timer may change between load and fire. After that it is left alone for a while.
+/// Number of rounds in which a timer may change between load and fire. After that it is retried with a back-off, like a
+/// locked timer.
 const ROUNDS_MAX: u32 = 4;
 
 #[async_trait]
@@ -48,7 +49,7 @@ impl Handler for SharedTimers {
 }
 
 impl SharedTimers {
-    /// Fires this timer if it is due. Returns when that is done, or after `wait` while the work goes on. The caller
+    /// Fires this timer if it is due. Waits for `wait` at most; the work then continues in the background. The caller
     /// must look up the result: a timer that was not fired here is fired by its message.
     pub async fn fire_now(&self, id: &TimerId, wait: Duration) {
         let Ok(permit) = Arc::clone(&self.requests).try_acquire_owned() else { return };

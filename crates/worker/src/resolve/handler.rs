@@ -19,8 +19,8 @@ pub(crate) trait Handler: Send + Sync {
         context: &Context,
     ) -> Result<BatchOutcome<TimeoutId>, Interrupted>;
 
-    /// Waits until the servers answer that handling needs, because consuming messages makes no sense before. Returns
-    /// the order store's time unless the order store is too busy to report it.
+    /// Waits until the order store is ready, because no message could be handled without it. Returns the order store's
+    /// time unless the order store is too busy to report it.
     async fn wait_until_ready(&self, retry_until: &RetryUntil) -> Result<Option<ServerTime>, Interrupted>;
 
     /// Returns the pause before the next batch while no gateway can be queried, or while every order fails. `None`

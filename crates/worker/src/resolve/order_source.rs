@@ -1,13 +1,13 @@
 /// `OrderSource` is the part of the program that brings orders to a resolver.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum OrderSource {
-    /// Due queue of payment deadlines. An order whose gateway must be queried is handed over to the next queue.
+    /// Due queue of payment deadlines. An order whose gateway must be queried is handed over to `GatewayQueue`.
     PaymentQueue,
     /// Due queue of orders whose gateways must be queried. It has pipelines of its own, because a slow gateway would
-    /// hold up the orders that need no query: the messages that wait for it would use up the prefetch. Relays do not
-    /// send new orders here, because a payment may begin until the deadline.
+    /// hold up the orders that need no query: the messages that wait for it would use up the prefetch. Every order
+    /// passes `PaymentQueue` first, because only at its deadline is it known whether a payment has begun.
     GatewayQueue,
-    /// Sweep. Orders whose gateways must be queried are handed over to the next source.
+    /// Sweep. Orders whose gateways must be queried are handed over to `SweepGateway`.
     Sweep,
     /// Sweep, for orders whose gateways must be queried.
     SweepGateway,

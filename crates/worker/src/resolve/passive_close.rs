@@ -1,4 +1,5 @@
-//! The close of an overdue order because a client or an operator requests it, before its message arrives.
+//! The passive close: an overdue order is settled before its message arrives, because a client reads the order or an
+//! operator requests its close.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -42,7 +43,7 @@ const IN_PROGRESS_MAX: usize = 16;
 /// Maximum time to settle an order.
 const TIME_MAX: Duration = Duration::from_secs(30);
 
-/// Time during which an order is skipped that could not be settled.
+/// Time for which an order is skipped after an attempt to settle it has failed.
 const FAILED_FOR: Duration = Duration::from_secs(5);
 
 const FAILED_MAX: u64 = 10_000;
@@ -61,9 +62,9 @@ impl PassiveClose {
         }
     }
 
-    /// Settles the order if its deadline has passed. Returns when that is done, or after `wait` while the work goes on.
-    /// Simultaneous requests for an order share the work. `by` is the author in the order log if an operator requests
-    /// the close. The caller must load the order to see the result.
+    /// Settles the order if its deadline has passed. Waits for `wait` at most; the work then continues in the
+    /// background. Simultaneous requests for an order share the work. `by` is the author in the order log if an
+    /// operator requests the close. The caller must load the order to see the result.
     pub async fn settle_if_due(&self, id: &OrderId, by: Option<Actor>, wait: Duration) {
         if let Some(mut ended) = self.start(id, by) {
             // A timeout and a dropped sender are both expected.
@@ -87,6 +88,7 @@ impl PassiveClose {
         in_progress.insert(id.clone(), ended.clone());
         drop(in_progress);
         let context = Context {
+            // "passive" is the actor that the order log shows for a close that a read has caused.
             by: by.unwrap_or_else(|| Actor::on_timeout("passive")),
             trace: trace::onward(&Span::current(), &[]),
             retry_until: self.retry_until.within(TIME_MAX),

@@ -32,6 +32,7 @@ pub(crate) struct DueOrder<'a> {
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Plan {
     pub(crate) close: Vec<CloseRequest>,
+    /// Notes and later queries that apply only if the close of their order succeeds.
     pub(crate) after_close: Vec<AfterClose>,
     /// Payments to record.
     pub(crate) pay: Vec<Payment>,
@@ -93,8 +94,8 @@ impl PlanRules {
         plan: &mut Plan,
     ) {
         let id = order.id;
-        // A hold keeps an old order open for an operator. A message closes an order that was overdue before Overdue
-        // first ran, but not one that was long overdue at the switch from watching to closing.
+        // A held order stays pending until an operator decides. `Hold::Switch` always applies. `Hold::FirstStart`
+        // applies only to the sweep and to requests: a timeout message still closes such an order.
         let is_held = |hold| hold == Hold::Switch || !self.source.is_queue();
         if loaded.and_then(|loaded| loaded.hold).is_some_and(is_held) {
             plan.end(id, Outcome::Unchanged);
@@ -153,8 +154,9 @@ impl PlanRules {
         }
     }
 
-    /// Returns true if the gateways are to be queried about an order that has time left. The sweep finds only those
-    /// that were extended: a gateway may have closed a trade before, and the customer needs to know.
+    /// Returns true if the gateways are to be queried about an order that is not due. The sweep brings such an order
+    /// only if its deadline was extended. Its trade may have been closed at the old deadline, and the customer then
+    /// needs a new one.
     fn queries_extended_order(&self, loaded: &LoadedOrder, answers: &[TradeAnswer]) -> bool {
         self.source == OrderSource::SweepGateway && answers.is_empty() && loaded.facts.payable().next().is_some()
     }
@@ -177,6 +179,7 @@ impl PlanRules {
 
     /// Plans the next attempt at an order whose payment is not clear, or parks the order after the last one.
     fn retry(&self, order: &DueOrder<'_>, deadline: Deadline, retry: Retry, now: OffsetDateTime, plan: &mut Plan) {
+        // `counts` is true if this retry uses up an attempt.
         let Retry { at, counts, why } = retry;
         // Waiting for a customer costs no attempts, up to a limit.
         let waited = now - deadline.instant();

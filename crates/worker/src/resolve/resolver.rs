@@ -32,7 +32,7 @@ pub(crate) struct Resolver {
     gateways: Gateways,
     rules: PlanRules,
     warnings: trace::Throttle,
-    /// Until then, batches are closed without being loaded, because most orders need no decision.
+    /// Time until which batches are closed without being loaded, because most orders need no decision.
     skips_load_until: Arc<Mutex<Option<Instant>>>,
 }
 
@@ -102,12 +102,13 @@ impl Resolver {
             let unrecorded = self.record_unmatched(&plan.unmatched, retry_until).await?;
             self.write(&plan, &mut progress, context).await?;
             let mut notes = progress.finish_plan(plan);
-            // A trade stays open until its money is recorded.
+            // Notes are dropped for orders whose money could not be recorded, so that their trades stay open and are
+            // queried again.
             notes.retain(|note| unrecorded.iter().all(|(id, _)| *id != note.id));
             for (id, reply) in unrecorded {
                 progress.batch.take_reply(id, reply, loaded.time.now(), |()| None);
             }
-            // Without the notes, the gateways are queried again. Nothing else is lost.
+            // A failure to record the notes is only logged, because it merely causes the gateways to be queried again.
             let record = || self.store.store.record_trade_notes(&notes);
             record_or_log(retry_until, "the answers of gateways cannot be recorded", record).await?;
         }
@@ -120,8 +121,9 @@ impl Resolver {
         Ok(progress.batch.settled)
     }
 
-    /// Closes the orders that need no decision: they are due and nobody has begun to pay them. The others stay open.
-    /// For these, the call was in vain, which costs them about as much as the others save.
+    /// Closes the orders that need no decision: they are due and nobody has begun to pay them. The others stay in
+    /// `open`, and are loaded next. This call is wasted on them, so `update_skips_load` enables it only while most
+    /// orders close.
     async fn close_due(&self, progress: &mut OrderProgress<'_>, context: &Context) -> Result<(), Interrupted> {
         let (by, trace, time) = (&context.by, context.trace.as_ref(), progress.batch.settled.time);
         let ids = std::mem::take(&mut progress.batch.open);
@@ -132,13 +134,14 @@ impl Resolver {
             (progress.batch.settled.time, progress.batch.settled.is_time_exact) = (closed.time, false);
             self.take_closes(closed, progress);
         } else {
-            // Without a closed order, the time is unknown.
+            // The reply has no valid time unless an order was closed, so it is discarded, and all orders are loaded.
             progress.batch.open = ids;
         }
         Ok(())
     }
 
-    /// Decides whether the next batch is first closed without being loaded.
+    /// Decides whether the next batch is first closed without being loaded. That requires that at least three quarters
+    /// of this batch were closed.
     fn update_skips_load(&self, batch: &BatchProgress<'_, OrderId>) {
         let outcomes = &batch.settled.outcomes;
         let closed = outcomes.values().filter(|outcome| **outcome == Outcome::Closed).count();
@@ -174,8 +177,8 @@ impl Resolver {
             progress.round += 1;
             let mut outcomes = progress.batch.settled.outcomes.values();
             let has_successes = outcomes.any(|outcome| matches!(outcome, Outcome::Closed | Outcome::Paid));
-            // If the first orders were settled in the last round, the others get one more: their obstacle may have
-            // gone, too.
+            // If the last round brought the first success of the batch, the remaining orders get one more round,
+            // because a fault that affected all orders may just have ended.
             if progress.round > ROUNDS_MAX && has_successes == progress.start.after_successes {
                 self.give_up(progress);
                 continue;
@@ -192,7 +195,8 @@ impl Resolver {
         }
     }
 
-    /// Ends the orders that stay pending although the order store accepts their close.
+    /// Gives an outcome to orders that stay pending although the order store accepts their close. An order is parked if
+    /// it is at fault, and is loaded again later if the order store is.
     fn give_up(&self, progress: &mut OrderProgress<'_>) {
         let now = progress.batch.settled.time.now();
         let (history, detail) = (&self.store.writes, format!("{ROUNDS_MAX} attempts to close it changed nothing"));

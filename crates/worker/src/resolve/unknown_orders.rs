@@ -24,7 +24,7 @@ impl Default for UnknownOrders {
 }
 
 impl UnknownOrders {
-    /// Counts an attempt, and returns whether the order or timer is loaded again or parked.
+    /// Counts an attempt, and returns `ReloadLater`, or after the last attempt `Parked` with `reason` and `detail`.
     pub(crate) fn outcome(
         &self,
         attempts: &Attempts,

@@ -18,8 +18,10 @@ use crate::resolve::shared_store::SharedStore;
 pub(crate) struct GatewaySweep {
     resolver: Arc<Resolver>,
     context: Context,
+    /// Task for pending orders past their deadline. `take_outcomes` resets a task to `None` when it has finished.
     pub(super) overdue: Option<Settling>,
-    /// Orders that have ended with an open payment. They may be many, and no customer waits for them.
+    /// Task for orders that have ended with an open payment. They have a task of their own, because they may be many
+    /// and must not delay the pending orders.
     pub(super) ended: Option<Settling>,
 }
 
@@ -38,7 +40,8 @@ impl GatewaySweep {
         Self { resolver: Arc::new(resolver), context, overdue: None, ended: None }
     }
 
-    /// Starts to settle these orders, unless earlier ones are in progress. A later round finds them again.
+    /// Starts to settle these orders. If the previous task is still running, they are skipped, and a later round finds
+    /// them again.
     pub(crate) fn settle_overdue(&mut self, ids: Vec<OrderId>) {
         if ids.is_empty() || self.overdue.is_some() {
             return;
@@ -51,8 +54,8 @@ impl GatewaySweep {
         }));
     }
 
-    /// Starts to query the open payments of ended orders that are due for it, unless that is in progress. Loading these
-    /// orders postpones their next query, so none are loaded while no gateway is available.
+    /// Starts a task for the ended orders whose open payments are due for a query, unless the previous task is still
+    /// running. Loading these orders postpones their next query, so none are loaded while no gateway is available.
     pub(crate) fn settle_ended(&mut self, store: &SharedStore) {
         if self.ended.is_some() || self.resolver.pause_needed().is_some() {
             return;

@@ -90,7 +90,7 @@ impl Sweep {
         }
     }
 
-    /// Sweeps orders and timers at the same time, so that a problem with the ones does not delay the others.
+    /// Sweeps orders and timers at the same time, so that a problem with orders does not delay timers, or the reverse.
     async fn run_round(&mut self, lock: &SweepLock) -> Result<(), IncompleteRound> {
         let SweepSettings { grace, page_orders, .. } = self.settings;
         let orders = self.orders.run_round(grace, page_orders, || lock.check());

@@ -49,7 +49,8 @@ impl OrderSweep {
             metrics,
             back_off: SweepBackOff::default(),
             page_wait_max: SERVER_WAIT_MAX,
-            // If none of them can be settled, all are delayed, and others have their turn in the next round.
+            // `back_off` can delay this many orders. If none of them can be settled, the next round therefore skips
+            // them all and hands over others.
             gateway_orders_max: DELAYED_MAX,
         }
     }
@@ -67,11 +68,11 @@ impl OrderSweep {
         let (mut after, mut at_gateway) = (None, Vec::new());
         self.back_off.start_round();
         let mut settle_wait_max = self.page_wait_max;
-        let pages = loop {
+        let paging_result = loop {
             check_lock().await.map_err(IncompleteRound::LockLost)?;
             let page = match self.load_page(&PageRequest { grace, after, orders_max }).await {
                 Ok(page) => page,
-                // The open payments of ended orders are checked without pages, too.
+                // The round does not return here, because ended orders are checked below even if no page can be loaded.
                 Err(incomplete) => break Err(incomplete),
             };
             let outcomes = self.settle_page(&page.ids, &mut settle_wait_max).await?;
@@ -85,17 +86,17 @@ impl OrderSweep {
                 break Ok(());
             }
         };
-        if !matches!(pages, Err(IncompleteRound::Interrupted)) {
+        if !matches!(paging_result, Err(IncompleteRound::Interrupted)) {
             self.back_off.remove_others();
         } else if !self.can_go_on().await {
             // Loading ended orders postpones their next check, so they are not loaded while the order store is
             // unavailable.
-            return pages;
+            return paging_result;
         }
         self.gateways.settle_overdue(at_gateway);
         self.gateways.settle_ended(&self.store);
         self.report_delayed();
-        pages
+        paging_result
     }
 
     async fn load_page(&self, request: &PageRequest) -> Result<OverduePage, IncompleteRound> {
@@ -107,9 +108,9 @@ impl OrderSweep {
         }
     }
 
-    /// Settles the orders of a page that are not delayed. If only these orders keep the order store from answering,
-    /// they are delayed, and the next page gets half the time, so that a round without any success ends soon and leaves
-    /// time for timers.
+    /// Settles the orders of a page that are not delayed. If the page runs out of time although the order store is
+    /// ready, its orders are delayed, and `wait_max` is halved for the next page. A round in which every page is stuck
+    /// therefore ends soon, and does not hold up the next round of timers.
     async fn settle_page(
         &mut self,
         ids: &[OrderId],
@@ -155,7 +156,7 @@ impl OrderSweep {
             return;
         }
         // If the order store cannot report which deadlines were moved into the past, every order counts as one whose
-        // message was lost. So does an order whose message waits in a lane for a retry.
+        // message was lost. An order whose message still waits in a lane for a retry is also counted as `rescued`.
         let backdated = self.store.store.backdated(&settled).await.unwrap_or_default();
         let (moved, rescued) = (backdated.len() as u64, settled.len().saturating_sub(backdated.len()) as u64);
         self.metrics.rescued.inc_by(rescued);

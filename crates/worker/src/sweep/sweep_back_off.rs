@@ -6,7 +6,8 @@ use order::OrderId;
 use retry::Policy;
 
 /// `SweepBackOff` delays orders and timers that the sweep could not settle. Without it, a gateway that is down would be
-/// queried about all of them in each round.
+/// queried about all of them in each round. A round calls `start_round`, then `found_overdue` for each page, and
+/// finally `remove_others`, which forgets the orders that were settled in another way.
 #[derive(Debug)]
 pub(crate) struct SweepBackOff<I = OrderId> {
     delayed: HashMap<I, Delayed>,

@@ -42,6 +42,7 @@ impl TimerSweep {
             let retry_until = self.timers.retry_until.within(SERVER_WAIT_MAX);
             let load = || self.timers.timers.overdue(&request);
             let page = retry_until.retry("timers past their time cannot be looked up", |_| false, load).await?;
+            // The `else` cannot happen, because `|_| false` makes `retry` repeat every error.
             let Ok(page) = page else { return Ok(()) };
             let now = Instant::now();
             let due = page.ids.iter().filter(|id| self.back_off.is_due(id, now));

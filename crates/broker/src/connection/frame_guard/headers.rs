@@ -3,7 +3,7 @@
 use super::reader::{DEPTH_MAX, FLAG_HEADERS, Reader, add_text, length};
 use crate::message::headers::LEFT_OUT_HEADER;
 
-/// Properties, split at their headers.
+/// Encoded properties in three parts: the bytes before the table of headers, its entries, and the bytes after it.
 struct Headers<'a> {
     before: &'a [u8],
     /// Name, type and value of each header.
@@ -11,12 +11,14 @@ struct Headers<'a> {
     after: &'a [u8],
 }
 
-/// Returns the properties with as many headers as fit into `bytes_max`, the smallest first, which include those that
-/// the broker adds when it dead-letters a message. Returns `None` if there are no headers to leave out.
+/// Returns the properties with as many headers as fit into `bytes_max`, and with `LEFT_OUT_HEADER`. The smallest
+/// headers are kept first, so that those that the broker adds when it dead-letters a message survive. Returns `None` if
+/// there are no headers to leave out.
 pub(super) fn without_largest_headers(properties: &[u8], bytes_max: usize) -> Option<Vec<u8>> {
     let Headers { before, entries, after } = Headers::find(properties)?;
     let mut note = Vec::new();
     add_text(&mut note, LEFT_OUT_HEADER, "too large");
+    // The length of the table takes 4 bytes.
     let mut room = bytes_max.checked_sub(before.len() + 4 + note.len() + after.len())?;
     let mut by_size: Vec<usize> = (0..entries.len()).collect();
     by_size.sort_by_key(|&index| entries[index].len());
@@ -39,6 +41,7 @@ impl<'a> Headers<'a> {
         if flags & FLAG_HEADERS == 0 {
             return None;
         }
+        // Bits 15 and 14 are the flags of the content type and the content encoding.
         for bit in [15, 14] {
             if flags & (1 << bit) != 0 {
                 rest.short()?;

@@ -34,6 +34,7 @@ impl<'a> Reader<'a> {
         self.take(length.into())
     }
 
+    /// Reads a short string that must be UTF-8.
     pub(super) fn text(&mut self) -> Option<&'a str> {
         std::str::from_utf8(self.short()?).ok()
     }
@@ -44,6 +45,7 @@ impl<'a> Reader<'a> {
         self.take(usize::try_from(length).ok()?)
     }
 
+    /// Skips a table, and checks that it is valid and has at most `depth` levels of tables and lists inside it.
     pub(super) fn table(&mut self, depth: u32) -> Option<()> {
         let mut entries = Reader(self.long()?);
         while !entries.0.is_empty() {
@@ -53,7 +55,8 @@ impl<'a> Reader<'a> {
         Some(())
     }
 
-    /// Reads a value of any type that RabbitMQ uses (<https://www.rabbitmq.com/amqp-0-9-1-errata#section_3>).
+    /// Skips a value: a letter for its type, and then its bytes. All types that RabbitMQ uses are supported
+    /// (<https://www.rabbitmq.com/amqp-0-9-1-errata#section_3>).
     pub(super) fn value(&mut self, depth: u32) -> Option<()> {
         let bytes = match self.u8()? {
             b'V' => 0,

@@ -33,7 +33,8 @@ pub(super) struct Figure {
     pub(super) full: String,
 }
 
-/// `Bar` has the messages of all lanes in which a message waits for about as long.
+/// `Bar` is one bar of the small chart in the card of the lanes. It counts the messages of all lanes whose TTL is in
+/// one range, such as "up to 10 min".
 #[derive(Debug)]
 pub(super) struct Bar {
     pub(super) name: &'static str,
@@ -85,7 +86,7 @@ impl CardBuilder<'_> {
             let age = Duration::try_from(self.l.now - oldest).unwrap_or_default();
             card = card.noted(fill(self.texts.oldest, &[&duration_in(age, self.l.language())]));
         }
-        self.dated(card, self.l.snapshot.database.outage.is_some())
+        self.note_outage(card, self.l.snapshot.database.outage.is_some())
     }
 
     fn lanes(&self) -> Card {
@@ -111,15 +112,15 @@ impl CardBuilder<'_> {
             (texts.within_day, 86_400_000),
             (texts.longer, u64::MAX),
         ];
-        let mut shorter = 0;
+        let mut previous_max = 0;
         let bars = spans.map(|(name, ttl_max)| {
-            let inside = lanes.iter().filter(|(ttl, _)| (shorter + 1..=ttl_max).contains(ttl));
+            let inside = lanes.iter().filter(|(ttl, _)| (previous_max + 1..=ttl_max).contains(ttl));
             let messages = inside.filter_map(|(_, messages)| *messages).sum();
-            shorter = ttl_max;
+            previous_max = ttl_max;
             Bar { name, messages, short: self.short(messages) }
         });
         let card = Card { bars: bars.into(), ..card.with_figure(self.exact(total)).noted(texts.lanes_unit.to_owned()) };
-        self.dated(card, queues.outage.is_some())
+        self.note_outage(card, queues.outage.is_some())
     }
 
     fn memory(&self) -> Card {
@@ -140,7 +141,7 @@ impl CardBuilder<'_> {
                 queues.iter().filter(|queue| queue.name.starts_with(DUE_QUEUES)).map(|queue| queue.messages_ready);
             card = card.noted(fill(self.texts.due, &[&self.short(due.sum())]));
         }
-        self.dated(card, self.l.snapshot.database.outage.is_some())
+        self.note_outage(card, self.l.snapshot.database.outage.is_some())
     }
 
     fn closed(&self) -> Card {
@@ -150,7 +151,7 @@ impl CardBuilder<'_> {
         };
         let card =
             card.with_figure(self.rate(per_second)).noted(fill(self.texts.per_second, &[&self.texts.last_minutes]));
-        self.dated(card, self.l.snapshot.database.outage.is_some())
+        self.note_outage(card, self.l.snapshot.database.outage.is_some())
     }
 
     fn paid(&self) -> Card {
@@ -158,7 +159,8 @@ impl CardBuilder<'_> {
         let Some(database) = self.l.snapshot.database.value() else {
             return card.without_figure(self.l.t.outage_database);
         };
-        // Payments that the shop records itself are in no heartbeat.
+        // The rate comes from the heartbeats, which count only payments that Overdue learns of from a gateway. Without
+        // a gateway, a rate of 0 would be misleading.
         if database.gateways.is_empty() {
             return card.without_figure(self.texts.no_gateway);
         }
@@ -168,7 +170,7 @@ impl CardBuilder<'_> {
             seconds => fill(self.texts.last_seconds, &[&seconds]),
         };
         let card = card.with_figure(self.rate(paid.per_second)).noted(fill(self.texts.per_second, &[&period]));
-        self.dated(card, self.l.snapshot.database.outage.is_some())
+        self.note_outage(card, self.l.snapshot.database.outage.is_some())
     }
 
     fn parked(&self) -> Card {
@@ -178,7 +180,7 @@ impl CardBuilder<'_> {
         };
         let messages = sum(database.groups.iter().map(|group| group_size(group.messages)));
         let card = card.with_figure(self.counted(messages)).noted(self.texts.parked_unit.to_owned());
-        self.dated(card, self.l.snapshot.database.outage.is_some())
+        self.note_outage(card, self.l.snapshot.database.outage.is_some())
     }
 
     /// Returns a card that has no figure yet.
@@ -206,8 +208,8 @@ impl CardBuilder<'_> {
         marks
     }
 
-    /// Adds that the figure is old, if its server does not respond now.
-    fn dated(&self, card: Card, has_outage: bool) -> Card {
+    /// Adds a note that the figure is old, if the server that it comes from does not respond now.
+    fn note_outage(&self, card: Card, has_outage: bool) -> Card {
         if has_outage { card.noted(self.texts.outdated.to_owned()) } else { card }
     }
 
@@ -248,6 +250,7 @@ impl Card {
         Self { figure: Some(figure), ..self }
     }
 
+    /// Adds the reason why the card has no figure as a note.
     fn without_figure(self, reason: &str) -> Self {
         self.noted(reason.to_owned())
     }

@@ -78,14 +78,16 @@ const NOTE_SIZE: i32 = 13;
 /// Marks have the same font size, but are bold and so as wide as larger letters.
 const MARK_SIZE: i32 = 15;
 
-/// Draws the cards from left to right, with the three ends of an order's way below each other.
+/// Draws outbox, lanes and memory in a row from left to right, and the three ends in a column at the right. Arrows are
+/// SVG paths: `M` moves to a point, `H` and `V` draw a horizontal and a vertical line.
 pub(super) fn wide(cards: &[Card; 6]) -> Drawing {
     let [outbox, lanes, memory, ends @ ..] = cards;
     let mut columns =
         [(outbox, 214), (lanes, 280), (memory, 214)].map(|(card, width)| placed(card, width, Style::Tall));
     let mut ends: Vec<PlacedCard> = ends.iter().map(|card| placed(card, 262, Style::Flat)).collect();
     let (column_gap, branch_gap, end_gap) = (30, 44, 12);
-    // The second end is level with the first three cards, so that its arrow is straight.
+    // `middle` is the y of the arrows' main line. The first three cards and the second end are centred on it, so that
+    // the arrow to this end is straight. `above` and `below` are the heights of the column of ends on each side of it.
     let above = ends[0].height + end_gap + ends[1].height / 2;
     let below = ends[1].height - ends[1].height / 2 + end_gap + ends[2].height;
     let tallest = columns.iter().map(|card| card.height).max().unwrap_or(0);
@@ -125,6 +127,7 @@ pub(super) fn narrow(cards: &[Card; 6]) -> Drawing {
         y += card.height;
         drawn.push(card);
     }
+    // The ends are indented, and their arrows branch from one vertical line at the left, which begins at this y.
     let branch = y + 3;
     for card in &cards[way.len()..] {
         y += 14;
@@ -211,12 +214,13 @@ impl Content {
         }
     }
 
+    /// Adds a line with label, bar and number. `most` is the largest number of the card's bars, which fills the track.
     fn bar(&mut self, bar: &Bar, most: u64) {
         self.y += LINE_HEIGHT;
         self.texts.push(Text { class: "note", x: PADDING, y: self.y, text: bar.name.to_owned() });
         self.texts.push(Text { class: "count end", x: self.width - PADDING, y: self.y, text: bar.short.clone() });
         let x = PADDING + BAR_LABEL_WIDTH;
-        // The widest number is as wide as `9,999,999`.
+        // The track leaves room for the widest number, `9,999,999`. `width_of` returns hundredths of the font size.
         let track = self.width - x - PADDING - width_of("9,999,999") * NOTE_SIZE / 100 - 6;
         let share = bar.messages as f64 / most.max(1) as f64;
         let width = if bar.messages == 0 { 0 } else { ((f64::from(track) * share).round() as i32).max(2) };

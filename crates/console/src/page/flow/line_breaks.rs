@@ -1,5 +1,5 @@
-//! Line breaks for SVG, which breaks no lines itself. The server has no fonts, so widths are estimates on the safe
-//! side.
+//! Line breaks for SVG, which breaks no lines itself. The server has no fonts to measure, so it estimates the widths of
+//! characters, and rather too wide than too narrow.
 
 const LINES_MAX: usize = 3;
 
@@ -9,6 +9,7 @@ const CHARACTERS_MAX: usize = 300;
 /// Splits a text into lines of at most `width` pixels at a font size in pixels. A text that needs more than
 /// [`LINES_MAX`] lines ends with an ellipsis.
 pub(super) fn lines(text: &str, font_size: i32, width: i32) -> Vec<String> {
+    // Widths below are in hundredths of the font size.
     let width_max = width * 100 / font_size;
     let text: String = text.chars().take(CHARACTERS_MAX).collect();
     let mut lines: Vec<String> = Vec::new();

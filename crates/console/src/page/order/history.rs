@@ -68,6 +68,7 @@ fn parked_entries(row: &ParkedEntry, l: &Layout) -> Vec<HistoryEntry> {
     let detail = row.detail.as_deref().map(|detail| format!(": {detail}")).unwrap_or_default();
     let parked = HistoryEntry::new(row.first_at, l.t.history_parked, &format!("{}{detail}", row.reason), "", "bad");
     let mut entries = vec![HistoryEntry { href: href.clone(), ..parked }];
+    // A message in the state `held` is still waiting for an operator.
     if let Some(at) = row.changed_at.filter(|_| row.state != "held") {
         let title = if row.state == "dropped" { l.t.history_dropped } else { l.t.history_requeued };
         let (note, operator) = (row.note.as_deref().unwrap_or_default(), row.changed_by.as_deref().unwrap_or_default());

@@ -17,15 +17,16 @@ pub(super) struct NextStep {
     pub(super) href: Option<String>,
 }
 
-/// Roles that a running process has. `None` means that the database has not responded yet.
+/// `RunningRoles` states for each role whether any running process has it. `None` means that the database has not
+/// responded yet.
 #[derive(Clone, Copy)]
 pub(super) struct RunningRoles {
     pub(super) relay: Option<bool>,
     pub(super) worker: Option<bool>,
 }
 
-/// Time from the deadline until the sweep checks the order: by default a grace of one minute, and a round every half
-/// minute.
+/// Time after the deadline by which the sweep has checked the order with its default settings: it leaves an overdue
+/// order to its message for one minute, and runs every half minute.
 const SWEPT_AFTER: time::Duration = time::Duration::seconds(90);
 
 /// Maximum number of lanes that a message is predicted to pass.
@@ -77,6 +78,7 @@ pub(super) fn next_steps(
     steps
 }
 
+/// Returns the steps for the order's timeouts and events that wait in the outbox, given their numbers.
 fn outbox_steps((timeouts, events): (i64, i64), roles: RunningRoles, t: &Texts) -> Vec<NextStep> {
     let mut steps = Vec::new();
     if timeouts > 0 {
@@ -95,6 +97,8 @@ fn outbox_steps((timeouts, events): (i64, i64), roles: RunningRoles, t: &Texts) 
     steps
 }
 
+/// Returns the steps of a pending order: its remaining lanes, its deadline and the sweep. For an overdue order, it
+/// returns why the order is still pending.
 fn pending_steps(
     order: &OrderView,
     records: &OrderRecords,
@@ -135,8 +139,9 @@ fn published_at(order: &OrderView, records: &OrderRecords) -> OffsetDateTime {
     published.map_or(order.created_at, |row| row.at)
 }
 
-/// Returns when a message that is published at `at` leaves each of its lanes, with the lane that follows. `None` means
-/// that a worker receives the message and holds it until the deadline.
+/// Returns one pair for each lane that a message published at `at` passes: the time when it leaves the lane, and the
+/// name of the next lane. The last pair has no next lane, because a worker then receives the message and holds it until
+/// the deadline.
 fn hops(mut at: OffsetDateTime, due: OffsetDateTime, lanes: &Lanes) -> Vec<(OffsetDateTime, Option<String>)> {
     let mut hops: Vec<(OffsetDateTime, Option<String>)> = Vec::new();
     while hops.len() < HOPS_MAX {

@@ -1,3 +1,5 @@
+//! Loads everything that the page of one order shows.
+
 use order::OrderId;
 use outbox::{Timer, TimerFilter};
 use shop::{OrderError, OrderView, TimelineEntry};

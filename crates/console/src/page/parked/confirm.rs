@@ -17,7 +17,9 @@ struct ConfirmPage {
     l: Layout,
     /// Address to which the form is posted.
     target: String,
+    /// Question with the number of messages, or the reason why there is nothing to confirm.
     question: Result<String, String>,
+    /// Label of the button that confirms.
     yes: &'static str,
     ids: Vec<i64>,
     back: String,
@@ -37,7 +39,7 @@ pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
     };
     let table = ParkedTable::new(console.client());
     let count = match selected_messages(&l.request.query) {
-        // One more than is shown, so that the page can display "or more".
+        // The count goes one beyond `GROUP_MAX`, so that the page can show "or more".
         Some(selection) => table.count_up_to(&selection.filter, state, selection.until, GROUP_MAX + 1).await,
         None => Ok(0),
     };

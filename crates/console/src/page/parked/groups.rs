@@ -34,7 +34,8 @@ impl GroupsPage {
         self.l.link(&format!("/console/parked/list?reason={}", encode(&group.reason)))
     }
 
-    /// Returns the link to the confirmation of an action. The last ID limits it to messages that the operator has seen.
+    /// Returns the link to the confirmation of an action on a whole group. `until` is the ID of the group's newest
+    /// message, so that the action leaves out messages that are parked after the operator has seen the page.
     fn confirm_link(&self, action: &str, group: &ParkedGroup) -> String {
         let reason = encode(&group.reason);
         self.l.link(&format!("/console/parked/confirm?action={action}&reason={reason}&until={}", group.last_id))

@@ -60,7 +60,7 @@ impl MessagePage {
         ShownBody { text: plain(&String::from_utf8_lossy(shown)), hex: hex_dump(shown), left_out }
     }
 
-    /// Returns the value of a header or property; a text has no quotes.
+    /// Formats the value of a header or property: a string without its quotes, and any other value as JSON.
     fn value(&self, value: &Value) -> String {
         value.as_str().map_or_else(|| plain(&value.to_string()), plain)
     }

@@ -1,8 +1,9 @@
 //! `overdue gateway default` and `overdue gateway forget`, which change the gateways that are registered in the
 //! database. A trade that a customer can still pay must go on being queried at the merchant account where it began.
 //!
-//! A replaced account keeps its trades under the name `gateway@account`. Each account records the database that
-//! registered it. If that is another one, this database is a copy, and must not use the account.
+//! When another merchant account replaces a gateway's account, the trades of the old one stay under the name
+//! `gateway@account`. Each account also stores the identity of the database that registered it. If that identity
+//! differs from this database's, this database is a copy, and must not use the account.
 
 use clap::ValueEnum;
 use database::Client;
@@ -34,7 +35,8 @@ pub(super) fn registered_name(text: &str) -> Result<String, String> {
     GatewayName::from_str(text, true).map(|name| name.as_str().to_owned())
 }
 
-/// Sets the default gateway.
+/// Sets the default gateway, which is queried about orders that have no row in `payments`. `keeps_trades` is the flag
+/// `--keep-trades`.
 pub(super) async fn set_default(client: &Client, name: GatewayName, keeps_trades: bool) -> Result<(), Failure> {
     let name = name.as_str();
     let registered = store::registered_gateways(client).await?;
@@ -43,7 +45,8 @@ pub(super) async fn set_default(client: &Client, name: GatewayName, keeps_trades
         if let Some(owner) = previous.foreign_owner(&store::table_places(client).await?) {
             return Err(copied_database_error(&previous.name, &owner));
         }
-        // No trade depends on Overdue if it has only watched so far.
+        // The trades at the previous gateway are kept, unless Overdue is still watching and has never settled an order.
+        // In that case the shop alone handles the trades.
         if !store::watch_period(client).await?.is_some_and(|period| period.is_first && period.mode() == Mode::Watching)
         {
             keep_default_trades(client, &previous.name, name, keeps_trades).await?;
@@ -61,8 +64,9 @@ pub(super) async fn set_default(client: &Client, name: GatewayName, keeps_trades
     Ok(())
 }
 
-/// Adds rows to `payments` for the pending orders that have none, so that the previous default gateway is still queried
-/// about them. Fails if there are such orders and `is_wanted` (`--keep-trades`) is false.
+/// Adds rows to `payments` for the pending orders that have none, one for the previous default gateway and one for the
+/// new gateway `name`, because the customer may pay at either. Fails if there are such orders and `is_wanted`
+/// (`--keep-trades`) is false.
 async fn keep_default_trades(client: &Client, previous: &str, name: &str, is_wanted: bool) -> Result<(), Failure> {
     let trades = store::unrecorded_trades(client).await?;
     if trades.count > 0 && !is_wanted {
@@ -77,7 +81,8 @@ async fn keep_default_trades(client: &Client, previous: &str, name: &str, is_wan
     Ok(())
 }
 
-/// Removes the account of a gateway, unless it has open trades.
+/// Removes the account of a gateway. With open trades, the account is only given up if a flag names their treatment:
+/// `--copy` marks them as closed, and `--gone` leaves them to an operator. Without a flag, the command fails.
 pub(super) async fn forget(client: &Client, name: &str, Trades { gone, copy }: Trades) -> Result<(), Failure> {
     let registered = store::registered_gateways(client).await?;
     let Some(gateway) = registered.iter().find(|gateway| gateway.name == name) else {
@@ -114,6 +119,8 @@ pub(super) async fn forget(client: &Client, name: &str, Trades { gone, copy }: T
     if !store::forget_gateway(client, name).await? {
         let trades = store::open_trades(client, name).await?;
         if gateway.replaced_at.is_none() {
+            // Although the command fails, a process with another account may start within the next 24 hours. The open
+            // trades then stay with the old account.
             store::allow_other_account(client, name).await?;
         }
         return Err(open_trades_error(gateway, &trades));

@@ -31,12 +31,15 @@ pub(super) async fn close_old(database: &DatabaseSettings, stock: &OldStock) -> 
     Ok(())
 }
 
+/// Lifts the hold, and returns the number of orders that it applied to. The flags about stock are needed only for
+/// orders in Overdue's database; elsewhere, the shop's service or the shop file decides about the stock.
 async fn release(client: &Client, stock: &OldStock) -> Result<i64, Failure> {
     servers::refuse_watch(client).await?;
     let refuse_flag = |reason| Failure::settings(format!("{reason}: run the command without --without-stock"));
     match store::registered_order_location(client).await? {
         Some(OrderLocation::ShopService) => {
-            // Overdue has rows only for those that the sweep has reached.
+            // `close_held_orders` counts Overdue's copies of the orders, which exist only for orders that the sweep has
+            // reached. The number that was stored at the end of the watch may therefore be higher.
             let held = store::held_at_switch(client).await?;
             if held > 0 && stock.without_stock {
                 return Err(refuse_flag("the shop's service decides about the stock"));

@@ -18,7 +18,8 @@ pub(crate) struct Orders {
 }
 
 impl Orders {
-    /// Connects to the database of the orders. Fails if the shop has them.
+    /// Connects to Overdue's database. Fails if the orders are in the shop's own service or database, according to the
+    /// settings or to the location that processes have registered.
     pub(super) async fn connect(&self) -> Result<SqlxConnection, Failure> {
         let remote = |place: &str| Failure::settings(format!("orders are in {place}: create and change them there"));
         if let Some(place) = OrderLocation::of(&self.shop)?.shop() {
@@ -28,7 +29,7 @@ impl Orders {
         if are_remote(&self.database).await? { Err(remote("the shop's service or database")) } else { Ok(connection) }
     }
 
-    /// Connects, and also returns the ID in the spelling that the table of orders uses.
+    /// Connects, and also returns the ID as the table of orders spells it, because a UUID has several spellings.
     pub(super) async fn connect_for(&self, id: &OrderId) -> Result<(SqlxConnection, OrderId), Failure> {
         let mut connection = self.connect().await?;
         let id = shop::stored_id(&mut connection, id).await?;

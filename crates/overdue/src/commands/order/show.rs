@@ -1,3 +1,5 @@
+//! `overdue order show`: prints an order with its payments, items and history.
+
 use order::{Deadline, OrderId};
 use serde::Serialize;
 use shop::{OrderError, OrderView, TimelineEntry};

@@ -94,6 +94,7 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
     match args {
         Args::List { servers, selection, limit, dropped, json } => {
             let (table, filter) = (servers.table().await?, selection.filter());
+            // `Held` is the state of a message that is parked and not dropped.
             let (state, if_empty) = match dropped {
                 true => (ParkedState::Dropped, "nothing was dropped"),
                 false => (ParkedState::Held, "nothing is parked"),
@@ -131,8 +132,9 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
 }
 
 impl Servers {
-    /// Returns the table of parked messages, after moving the messages of the parked queue into it: there may be no
-    /// worker that does so.
+    /// Returns the table of parked messages. A message is first parked in a queue of RabbitMQ, from which a worker
+    /// moves it into the table. If the broker's URL is set, this function moves the waiting messages itself, because no
+    /// worker may be running.
     async fn table(&self) -> Result<ParkedTable, Failure> {
         servers::migrated_database(&self.database).await?;
         let client = servers::client(&self.database, 2, Purpose::Shop)?;
@@ -153,7 +155,8 @@ impl Servers {
     }
 }
 
-/// Prints the number of messages that were changed, or fails if there were none.
+/// Prints the number of messages that were changed, as in "3 messages dropped". If there were none, fails with a
+/// message that ends in `state_before`, as in "no such message is parked".
 fn report(count: u64, change: &str, state_before: &str) -> Result<(), Failure> {
     if count == 0 {
         return Err(Failure::negative(format!("no such message {state_before}")));

@@ -63,7 +63,8 @@ impl Selection {
         }
     }
 
-    /// Returns the selected messages that are in this state now. Messages that get into it later are excluded.
+    /// Returns the filter, with the highest number (`until`) of a matching message in this state. The limit keeps a
+    /// command from handling messages that are parked while it runs.
     pub(super) async fn select(&self, table: &ParkedTable, state: ParkedState) -> Result<ParkedSelection, Failure> {
         let filter = self.filter();
         let (_, until) = table.count(&filter, state).await?;

@@ -1,4 +1,5 @@
-//! Output of parked messages. Texts from outside are escaped.
+//! Output of the `overdue parked` commands. Texts that come from a message are escaped, because any publisher may have
+//! written them, and control characters would reach the terminal.
 
 use order::ParkReason;
 use serde_json::{Value, json};

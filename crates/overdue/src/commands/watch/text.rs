@@ -50,6 +50,7 @@ pub(crate) fn lines(report: &Report) -> Vec<String> {
     lines
 }
 
+/// Returns the answers to "Does it find all orders?": Overdue's count of pending orders beside the shop's own.
 fn search(Report { pending, comparison, period, .. }: &Report) -> Vec<String> {
     let mut answers = Vec::new();
     match pending {
@@ -67,6 +68,7 @@ fn search(Report { pending, comparison, period, .. }: &Report) -> Vec<String> {
     answers
 }
 
+/// Returns how many orders Overdue would have closed and how late, beside the same figures for the shop's own job.
 fn closes(comparison: &Comparison) -> Vec<String> {
     let Comparison { would_close, close_delays, also_closed, job_delays, closed_first, .. } = comparison;
     let delays = close_delays.map(|Delays { p50_s, p99_s, .. }| {
@@ -83,6 +85,7 @@ fn closes(comparison: &Comparison) -> Vec<String> {
     answers
 }
 
+/// Returns the groups of orders that Overdue and the shop's own job would have treated differently.
 fn differences(comparison: &Comparison) -> Vec<String> {
     let groups = [
         (&comparison.never_closed, "that your job never closed"),
@@ -122,6 +125,8 @@ fn switch(Report { pending, own_timeout, .. }: &Report) -> Vec<String> {
     answers
 }
 
+/// Returns the answers to "What would stop it?": the orders that Overdue could not have settled, and how many trades of
+/// paid orders each gateway has.
 fn obstacles(Report { comparison, obstacles, .. }: &Report) -> Vec<String> {
     let groups = [
         (&comparison.would_park, "would be parked, or need an operator"),
@@ -139,7 +144,8 @@ fn obstacles(Report { comparison, obstacles, .. }: &Report) -> Vec<String> {
     answers
 }
 
-/// Returns the number and the fate of some orders, with a table of them. `None` means that there are none.
+/// Returns a line with the number of orders in the group and `fate`, which is the rest of the sentence, followed by a
+/// table of the orders. Returns `None` for an empty group.
 fn group(group: &OrderGroup, fate: &str) -> Option<String> {
     let rows = group.orders.iter().map(|order| {
         let at = |at: Option<OffsetDateTime>| at.map(time).unwrap_or_default();

@@ -45,7 +45,8 @@ impl Customer {
                 if !self.pay().await {
                     return Ok(VisitOutcome::TooLate);
                 }
-                // Alipay notifies the shop. If the deadline has passed meanwhile, Overdue may have done so before.
+                // The shop records the payment, as on Alipay's notification. If the deadline has passed meanwhile,
+                // Overdue may already have reported the payment to the shop, so the result is ignored.
                 self.mall.record_payment(self.id).await?;
                 Ok(VisitOutcome::PaidInShop)
             }
@@ -68,8 +69,8 @@ impl Customer {
         self.gateway.ledger().pay(&self.order.number)
     }
 
-    /// Opens Alipay's page only after the order was closed, and pays. Alipay did not have the trade before, so nobody
-    /// could close it.
+    /// Opens Alipay's page only after the order was closed, and pays. The payment succeeds because the trade did not
+    /// exist when the order closed, so Overdue could not close the trade.
     async fn pay_after_close(&self) -> Result<VisitOutcome, Failure> {
         while self.mall.is_waiting(self.id).await? {
             tokio::time::sleep(POLL_EVERY).await;

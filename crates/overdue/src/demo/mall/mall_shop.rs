@@ -43,7 +43,8 @@ impl DemoShop for MallShop {
         Ok(Counts { pending: waiting, paid, cancelled, closed, refunded: 0 })
     }
 
-    /// Returns true if no order waits, also in Overdue's copy, no trade can be paid, and late payments are refunded.
+    /// Returns true if no order is pending, neither in the shop's tables nor in Overdue's copy of them, no trade can be
+    /// paid, and late payments are refunded.
     async fn is_settled(&self, _: &VisitCounts) -> Result<bool, Failure> {
         let (counts, ledger) = (self.counts().await?, self.gateway.counts());
         if counts.pending > 0 || ledger.open > 0 || ledger.paid != counts.paid {
@@ -74,7 +75,7 @@ impl MallShop {
         let mut lines: Vec<Line> = (0..=number % 3)
             .map(|line| Line { sku: (number + line * 31) % self.opening.skus + 1, quantity: 1 + (number + line) % 3 })
             .collect();
-        // Transactions that lock rows in the same order do not wait for each other in a circle.
+        // The lines are sorted so that all transactions lock the SKUs in the same sequence, which prevents deadlocks.
         lines.sort_unstable_by_key(|line| line.sku);
         NewOrder {
             number: format!("{}{number:06}", self.opening.last_id),

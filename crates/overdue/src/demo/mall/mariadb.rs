@@ -18,8 +18,10 @@ pub(super) struct PrivateMariaDb {
     shell: Child,
 }
 
-/// Creates the data, runs the server until standard input ends, and then deletes the folder. `$1` is the folder, and
-/// `$2` an option for root, or empty.
+/// Shell script that creates the data and runs the server in the background. `$1` is the folder, and `$2` is
+/// `--user=root` or empty. `read` returns when standard input closes, which also happens if this process is killed. The
+/// script then sends SIGTERM to its process group, ignoring the signal itself, and deletes the folder. The file `ended`
+/// shows `wait_until_ready` that the server has exited.
 const SCRIPT: &str = r#"
 PATH=$PATH:/usr/sbin
 cd "$1" || exit
@@ -62,7 +64,8 @@ impl PrivateMariaDb {
         let is_root = std::fs::metadata(&folder).map_err(failed)?.uid() == 0;
         let mut command = Command::new("sh");
         command.args(["-c", SCRIPT, "mariadb"]).arg(&folder).arg(if is_root { "--user=root" } else { "" });
-        // Ctrl-C reaches this process alone, which needs the server until the last orders are settled.
+        // The server gets a process group of its own, so that Ctrl-C does not stop it: the demo needs the server until
+        // the last orders are settled.
         command.process_group(0).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
         let shell = command.spawn().map_err(failed)?;
         let server = Self { folder, shell };

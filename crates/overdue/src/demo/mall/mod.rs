@@ -1,4 +1,6 @@
-//! Shop with the tables of macrozheng/mall in a MariaDB. Overdue closes its orders by the file in `examples/shops`.
+//! Demo of a shop with the tables of macrozheng/mall in a MariaDB. Overdue closes its orders with the SQL of
+//! `examples/shops/mall.toml`. Each step prepares something for the next: `play` the database server, `play_at` an
+//! empty database, and `sell` the shop and Overdue's roles. `serve` or `watch::play` then lets the customers in.
 
 mod customer;
 mod mall_shop;
@@ -65,7 +67,7 @@ pub(super) async fn play(args: &Args) -> Result<Report, Failure> {
     report
 }
 
-/// Creates the tables of the shop in this database, and deletes them at the end.
+/// Connects to the shop's database, which must be empty, runs the demo there, and deletes the shop's tables at the end.
 async fn play_at(args: &Args, server: &Broker, database: ShopDatabaseSettings) -> Result<Report, Failure> {
     let url = database.url()?.ok_or_else(|| anyhow::anyhow!("the database of the shop has no URL"))?;
     let unreachable = |error| Failure::new(Kind::Unreachable, format!("cannot connect to {}: {error}", url.address()));
@@ -84,6 +86,7 @@ async fn play_at(args: &Args, server: &Broker, database: ShopDatabaseSettings) -
     Ok(report)
 }
 
+/// Creates the shop's tables and stock, starts the gateway and Overdue's roles, and runs the chosen scenario.
 async fn sell(args: &Args, server: &Broker, database: ShopDatabaseSettings, mall: &Mall) -> Result<Report, Failure> {
     let arrivals = Arrivals::of(args.orders);
     // Stock and coupons suffice for all orders. Order IDs start from the current time, so that no demo repeats those of
@@ -144,8 +147,8 @@ async fn refuse_other_shop(settings: &DatabaseSettings) -> Result<(), Failure> {
     }
 }
 
-/// Waits until Overdue has begun to search the shop's tables, because it does not close orders that were overdue before
-/// that.
+/// Waits until Overdue has begun to search the shop's tables. Customers must not order earlier, because an order that
+/// is already overdue when the search begins would be held instead of closed.
 async fn wait_for_search(settings: &DatabaseSettings) -> Result<(), Failure> {
     let search = ShopSearch::new(servers::single_client(settings)?);
     while search.state().await?.position.is_none() {

@@ -10,7 +10,7 @@ use store::Audit;
 use crate::demo::report::{audit_fault, audit_lines, exceptions, found, verdict};
 use crate::demo::visits::VisitCounts;
 
-/// Maximum time from a deadline to the close, in seconds. The shop's times have no fractions.
+/// Maximum time from a deadline to the close. It is in seconds because the shop's tables store whole seconds.
 const CLOSED_WITHIN_S: i64 = 10;
 
 /// Data that is collected at the end of the demo.
@@ -53,6 +53,7 @@ impl Outcome {
         let Self { visits, tables, hooks, audit, .. } = self;
         let counts = tables.counts;
         let (earliest, latest) = tables.closed_after_s.unwrap_or_default();
+        // Each payment whose notification the shop has missed must have been reported by an event.
         let missed = counts.paid - visits.paid_in_shop;
         let HookCounts { events, refused, .. } = *hooks;
         found([

@@ -20,8 +20,8 @@ pub(super) struct Trade {
     pub(super) trade_no: String,
 }
 
-/// Returns the trades of an order. Half of the orders have theirs at WeChat Pay, the others at Alipay. Some customers
-/// open one at each.
+/// Returns the trades of the order of customer `number`: at WeChat Pay for even numbers, and at Alipay for odd ones.
+/// Every twelfth customer, and each who pays twice, opens a trade at both.
 pub(super) fn trades(id: &OrderId, number: u32, behaviour: Behaviour) -> Vec<Trade> {
     let wechat = Trade { gateway: "wechat", trade_no: id.to_string() };
     // Alipay refuses hyphens in trade numbers.
@@ -39,8 +39,8 @@ pub(super) enum Delay {
     Thinking(Duration),
     /// The customer waits until the order is among those whose reminders have arrived.
     UntilReminder(watch::Receiver<HashSet<String>>),
-    /// The customer opens the gateway's page only after the close. The gateway did not have the trade before, so nobody
-    /// could close it.
+    /// The customer opens the gateway's page only after the order was closed. The payment succeeds because the trade
+    /// did not exist at the close, so Overdue could not close the trade.
     UntilClosed,
 }
 
@@ -63,6 +63,8 @@ impl Customer {
         let order = &self.order;
         let mut connection = self.pool.get().await?;
         if matches!(self.delay, Delay::UntilClosed) {
+            // The order names its gateway, so that Overdue finds the late payment there, and accepts that payment,
+            // which revives the order.
             let order = NewOrder { gateway: Some("wechat".to_owned()), ..order.clone() };
             let options = OrderOptions { late_payments: Some(LatePayments::Accept), ..OrderOptions::default() };
             shop::create_with(&mut connection, &order, &options).await?;
@@ -84,7 +86,7 @@ impl Customer {
 
     /// Waits, and then pays, cancels or does nothing.
     pub(super) async fn decide(mut self) -> Result<VisitOutcome, Failure> {
-        let mut paid = VisitOutcome::PaidInShop;
+        let mut outcome_if_paid = VisitOutcome::PaidInShop;
         match &mut self.delay {
             Delay::Thinking(_) if !self.behaviour.acts() => {}
             Delay::Thinking(time) => tokio::time::sleep(*time).await,
@@ -93,7 +95,7 @@ impl Customer {
                 if !matches!(tokio::time::timeout(self.order.payment_timeout, reminder).await, Ok(Ok(_))) {
                     return Ok(VisitOutcome::TooLate);
                 }
-                paid = VisitOutcome::PaidAfterReminder;
+                outcome_if_paid = VisitOutcome::PaidAfterReminder;
             }
             Delay::UntilClosed => return self.pay_after_close().await,
         }
@@ -106,7 +108,7 @@ impl Customer {
         }
         let (id, mut connection) = (&self.order.id, self.pool.get().await?);
         let (changed, visit) = if self.behaviour == Behaviour::Pay {
-            (shop::pay(&mut connection, id, Some(&format!("demo-payment-{id}"))).await, paid)
+            (shop::pay(&mut connection, id, Some(&format!("demo-payment-{id}"))).await, outcome_if_paid)
         } else {
             (shop::cancel(&mut connection, id).await, VisitOutcome::Cancelled)
         };

@@ -41,7 +41,8 @@ impl DemoShop for OverdueShop {
         Ok(shop::counts(&mut *self.pool.get().await?, &self.prefix).await?)
     }
 
-    /// Returns true if no order is pending, no trade can be paid, and each surplus payment is refunded.
+    /// Returns true if no order is pending, no trade can be paid, and each second payment of an order and each payment
+    /// of a cancelled order is refunded.
     async fn is_settled(&self, visits: &VisitCounts) -> Result<bool, Failure> {
         let (counts, ledger) = (self.counts().await?, self.gateway.counts());
         let is_refunded = counts.refunded >= ledger.refunds;
@@ -49,7 +50,8 @@ impl DemoShop for OverdueShop {
     }
 }
 
-/// Returns true if each paid order has exactly one payment, either in the shop or at a gateway.
+/// Returns true if the number of paid orders equals that of the payments in the shop and at the gateways, and the
+/// gateways have one refund per refunded trade.
 pub(super) fn match_orders(visits: &VisitCounts, counts: Counts, ledger: LedgerCounts) -> bool {
     counts.paid == visits.paid_in_shop + ledger.paid && ledger.refunded == ledger.refunds
 }

@@ -8,8 +8,9 @@ use tokio_util::sync::CancellationToken;
 use trace::Throttle;
 use worker::Gateways;
 
-/// Time between two readings of the registered accounts. A gateway must report twice within 30 s that it has no such
-/// trade before an order closes, so a process never closes one on the report of an account that was replaced.
+/// Time between two readings of the registered accounts. An order whose trade is missing closes only after two reports
+/// of "no such trade", 30 s apart. This interval is much shorter, so a process notices a replaced account before it
+/// closes an order on the reports of the wrong account.
 const INTERVAL: Duration = Duration::from_secs(5);
 
 /// Keeps the gateways of this process in line with the registered accounts, which operators and other processes may
@@ -25,8 +26,9 @@ pub(super) async fn follow(client: Client, gateways: Gateways, shutdown: Cancell
     }
 }
 
-/// Passes the registered accounts to the gateways. `places` identify this database, which shows whether an account was
-/// only copied with it. They do not change, so they are read once.
+/// Passes the registered accounts to the gateways. `places` identify this database, so that the gateways can recognise
+/// an account that another database registered, of which this one is a copy. The places never change, so they are read
+/// once.
 async fn assign(client: &Client, gateways: &Gateways, places: &mut Option<Vec<TablePlace>>) -> Result<(), StoreError> {
     let places = match places {
         Some(places) => places,

@@ -1,3 +1,5 @@
+//! The role `api`: the connections and stores with which the HTTP API serves orders and timers.
+
 use std::sync::Arc;
 
 use api::{OrderService, Replica};

@@ -1,3 +1,5 @@
+//! The role `console`: the pages for operators, and the checks that they can run there.
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,8 +23,8 @@ const CONNECTIONS: usize = 2;
 /// Time allowed for a statement of the console: an operator waits for the page.
 const STATEMENT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Prepares the role that serves the console. `actions` runs what operators start there; the process waits for it
-/// before it ends.
+/// Prepares the role that serves the console. `passive` settles single orders, and exists only if the process also has
+/// the role `api`. `actions` tracks the tasks that operators start, for which the process waits before it ends.
 pub(super) fn pages(
     context: &Context<'_>,
     (access, topology): (Access, Topology),
@@ -30,7 +32,8 @@ pub(super) fn pages(
     actions: TaskTracker,
 ) -> Result<api::Router, Failure> {
     let settings = context.settings;
-    // The console also shows a broker that no role of this process uses. It need not answer.
+    // If no role of this process uses the broker, the console still gets a client for it, to show the queues. The
+    // client is not tested here, so that the console also starts while the broker is down.
     let broker = match context.broker.clone() {
         None if settings.broker.is_set() => Some(servers::unprobed_broker(&settings.broker, "console")?),
         broker => broker,

@@ -1,4 +1,5 @@
-//! The roles of a process, each in a file of its own.
+//! Start and end of the roles of a process. `Roles::start` spawns their tasks, and `Roles::finish` waits for them. Each
+//! role has a file of its own; `accounts.rs` and `own_tables.rs` are side tasks of every process that settles orders.
 
 mod accounts;
 mod api;
@@ -91,6 +92,7 @@ impl Roles {
                 send_reminders(Reminders::new(steps.clone()), times, orders, gateways, shutdown.clone()).map(Ok),
             );
         }
+        // Cancelling `is_broker_checked` is the signal that lets the tasks which need the broker begin.
         match unchecked_broker {
             Some(unchecked) => tasks.spawn(admit_later(unchecked, context.is_broker_checked.clone(), shutdown.clone())),
             None => context.is_broker_checked.cancel(),
@@ -123,7 +125,8 @@ impl Roles {
         Ok(Self { names, gateways: gateways.names(), address, tasks, metrics, heartbeat, step_log, _tidying: tidying })
     }
 
-    /// Logs what was done every `report_every` if anything was, and returns when all roles have ended.
+    /// Returns when all roles have ended, and fails if that takes longer than `shutdown_timeout` after `shutdown`.
+    /// Until then, logs a summary of the work every `report_every`, if the summary has changed.
     pub(crate) async fn finish(
         mut self,
         shutdown: &CancellationToken,

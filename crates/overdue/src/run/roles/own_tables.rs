@@ -1,8 +1,8 @@
 use database::Client;
 use finding::Finding;
 
-/// Logs missing indexes and faults of views at the start of a process. They slow the roles down or stop them, and
-/// mostly concern shops that put views over their own tables in place of Overdue's.
+/// Logs missing indexes and faults of views at the start of a process, because both slow the roles down or stop them.
+/// They mostly occur where a shop has replaced Overdue's tables with views over its own tables.
 pub(super) async fn warn_of_findings(client: Client) {
     let warn = |Finding { object, problem, advice }| tracing::warn!(advice, "{object} {problem}");
     match store::slow_lookups(&client).await {

@@ -1,5 +1,13 @@
 //! The checks of `overdue shop verify`. The table in `all` states the rule that each function tests. A probe is an
-//! order that the service creates for a check; `is` fails unless a value is among the expected ones.
+//! order that the service creates for a check.
+//!
+//! The checks use these helpers, all but the last from `probes.rs`:
+//!
+//! - `one` creates an overdue order.
+//! - `close` and `pay` build an item for `/orders/settle`, and `keyed` gives it another idempotency key.
+//! - `same` fails if an order has changed.
+//! - `released` fails unless exactly this much stock has moved from reserved to available.
+//! - `is` fails unless a value is among the expected ones.
 
 use std::time::Duration;
 
@@ -77,7 +85,7 @@ pub(super) fn all(probes: &Probes) -> Vec<Entry<'_>> {
     ]
 }
 
-/// Time until the deadline, which is enough to begin a payment.
+/// Seconds until the deadline of the order in `payment_begun`, which are enough to begin a payment.
 const DUE_IN_S: i64 = 2;
 
 async fn malformed(probes: &Probes) -> Result<(), String> {
@@ -238,7 +246,7 @@ async fn pay_then_close(probes: &Probes) -> Result<(), String> {
     probes.settle(&[pay(&probe, &probe.id)]).await?;
     let before = probes.stock().await?;
     let paid = probes.reload(&probe).await?;
-    // The current revision must not make a difference.
+    // The close must fail because of the status alone, so it is sent with the old revision and with the current one.
     for item in [close(&probe), keyed(close(&paid), "another")] {
         is("outcome", &probes.settle(&[item]).await?[0], &["changed"])?;
     }
@@ -266,10 +274,12 @@ async fn revive(probes: &Probes) -> Result<(), String> {
     }
     is("outcome of another payment", &probes.settle(&[reviving(pay(&probe, "another"))]).await?[0], &["twice"])?;
     is("status", &probes.reload(&probe).await?.status, &["paid"])?;
+    // The revived order has taken one piece from the available stock, and has reserved none.
     released((available - 1, reserved), probes.stock().await?, 0)
 }
 
-/// Overdue refunds a payment after the first `late`, which another of its processes may not know yet.
+/// Overdue refunds a payment after the first `late`. Another process of Overdue may still send the same payment with
+/// `revive`, and if the service accepted it, the order would be paid with refunded money.
 async fn late_stays_late(probes: &Probes) -> Result<(), String> {
     let probe = one(probes, "late-stays-late").await?;
     probes.settle(&[close(&probe)]).await?;
@@ -283,10 +293,11 @@ fn reviving(mut payment: Value) -> Value {
     payment
 }
 
-/// Many shops store a payment in a row of its own. If the order itself does not change, a close does not notice the
-/// payment.
+/// Many shops store a payment in a row of its own. If they do not change the order's revision along with it, a close
+/// succeeds although the customer is paying.
 async fn payment_begun(probes: &Probes) -> Result<(), String> {
-    // No payment can begin after the deadline, and no close comes before it.
+    // The order is created shortly before its deadline, because the payment must begin before the deadline and the
+    // close must come after it.
     let probe = probes.create("payment-begun", 1, DUE_IN_S).await?.remove(0);
     let before = probes.stock().await?;
     let begun = probes.post("/probe", &json!({ "items": [{ "id": probe.id, "begin_payment": true }] })).await?;

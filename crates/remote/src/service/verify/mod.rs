@@ -65,7 +65,8 @@ pub async fn verify(settings: &ShopServiceSettings, environment: &Environment) -
             check.await.map_or_else(Verdict::Failed, |()| Verdict::Passed)
         } else {
             let why = format!("the service does not offer the feature `{needs}`");
-            // Without the feature `probe` nothing is proved. The other features are optional.
+            // A missing feature `probe` leaves a mandatory rule untested, so the check counts as skipped. The rules of
+            // the other features do not apply to a service that does not offer them.
             if needs == "probe" { Verdict::Skipped(why) } else { Verdict::NotOffered(why) }
         };
         checks.push(Check { name: name.to_owned(), rule: rule.to_owned(), verdict });
@@ -73,6 +74,7 @@ pub async fn verify(settings: &ShopServiceSettings, environment: &Environment) -
     checks
 }
 
+/// Calls `/describe`, and checks the contract, the maximum number of items and the clock in the response.
 async fn described(caller: &Caller) -> Result<Described, String> {
     let answer = caller.call(&Method::POST, "/describe", b"{}", &Defect::None).await?;
     let answer = accepted("/describe", &answer)?;

@@ -1,4 +1,5 @@
-//! Orders that exist only for the checks, and the stock that they reserve.
+//! Helpers for the checks of `overdue shop verify`. A probe is an order that the service creates through `/probe`, only
+//! for a check. Each probe reserves one piece of a stock that `/probe` reports.
 
 use http::Method;
 use serde_json::{Value, json};
@@ -8,7 +9,8 @@ use time::format_description::well_known::Rfc3339;
 
 use crate::service::requests::text;
 
-/// Amount of each order. It reveals services that multiply it as a fraction and truncate the result.
+/// Amount of each order. A service that stores 19.99 as a floating-point number, multiplies it by 100 and truncates the
+/// result returns 1998, which the check `load` detects.
 pub(super) const AMOUNT_MINOR: i64 = 1999;
 
 /// Currency of each order.
@@ -40,7 +42,7 @@ impl Probes {
         self.caller.environment.clock.now() + self.clock_ahead
     }
 
-    /// Returns an ID that no order has.
+    /// Returns the order ID for this name in this run. It differs from the IDs of real orders and of other runs.
     pub(super) fn id(&self, name: &str) -> String {
         format!("overdue-probe-{}-{name}", self.run)
     }
@@ -50,6 +52,7 @@ impl Probes {
         self.create(name, count, -60).await
     }
 
+    /// Creates orders that are due in `due_in_s` seconds, and returns them as the service loads them.
     pub(super) async fn create(&self, name: &str, count: usize, due_in_s: i64) -> Result<Vec<Probe>, String> {
         let deadline = text(self.now() + time::Duration::seconds(due_in_s));
         let ids: Vec<String> = (0..count).map(|number| self.id(&format!("{name}-{number}"))).collect();
@@ -139,6 +142,7 @@ fn beginning(body: &[u8]) -> String {
     if text.is_empty() { text } else { format!("; it begins with {text:?}") }
 }
 
+/// Returns the list `items` of a response. Also checks that the response has the service's time.
 fn items_of(mut answer: Value) -> Result<Vec<Value>, String> {
     let now = answer["now"].as_str().and_then(|now| OffsetDateTime::parse(now, &Rfc3339).ok());
     now.ok_or("the response has no `now` in RFC 3339 form")?;
@@ -170,16 +174,18 @@ pub(super) fn pay(probe: &Probe, transaction_id: &str) -> Value {
     })
 }
 
+/// Creates one order that was due a minute ago.
 pub(super) async fn one(probes: &Probes, name: &str) -> Result<Probe, String> {
     Ok(probes.overdue(name, 1).await?.remove(0))
 }
 
-/// Returns the same item with another key.
+/// Returns the same item with another idempotency key, to which `key` is appended.
 pub(super) fn keyed(mut item: Value, key: &str) -> Value {
     item["key"] = json!(format!("{}:{key}", item["key"].as_str().unwrap_or_default()));
     item
 }
 
+/// Checks that an order has not changed.
 pub(super) fn same(before: &Probe, after: &Probe) -> Result<(), String> {
     if before == after { Ok(()) } else { Err(format!("the order was {before:?} and is {after:?}")) }
 }

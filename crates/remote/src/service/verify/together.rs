@@ -1,5 +1,5 @@
 //! Checks of `overdue shop verify` with many orders, or with many calls at the same time. The table in `checks.rs`
-//! states the rule that each function tests.
+//! states the rule that each function tests, and the header of that file explains the helpers.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -22,6 +22,8 @@ pub(super) async fn one_bad(probes: &Probes) -> Result<(), String> {
     let all = probes.overdue("one-bad", 100).await?;
     let before = probes.stock().await?;
     let mut items: Vec<Value> = all.iter().map(close).collect();
+    // Two items are spoiled: one names an order that does not exist, and one has a wrong revision. The other 98 must
+    // close.
     items[50]["id"] = json!(probes.id("nobody"));
     items[51]["if"]["revision"] = json!("of another time");
     let outcomes = probes.settle(&items).await?;
@@ -63,7 +65,8 @@ pub(super) async fn same_close_at_once(probes: &Probes) -> Result<(), String> {
     let probe = one(probes, "same-at-once").await?;
     let (before, items) = (probes.stock().await?, [close(&probe)]);
     for outcomes in join_all((0..20).map(|_| probes.settle(&items))).await {
-        // The outcome `changed` would mean that another request has changed the order.
+        // All requests have the same idempotency key, so the service must treat them as one close. The outcome
+        // `changed` would show that it took a repetition for another close.
         is("outcome", &outcomes?.remove(0), &["done", "locked", "later"])?;
     }
     once_more(probes, &items).await?;
@@ -107,9 +110,10 @@ pub(super) async fn cut_off(probes: &Probes) -> Result<(), String> {
     let all = probes.overdue("cut-off", 60).await?;
     let before = probes.stock().await?;
     let parts: Vec<Vec<Value>> = all.chunks(20).map(|part| part.iter().map(close).collect()).collect();
-    for (number, part) in (1..).zip(&parts) {
-        // The timeout closes the connection before the response arrives.
-        let _ = tokio::time::timeout(Duration::from_millis(number), probes.settle(part)).await;
+    for (limit_ms, part) in (1..).zip(&parts) {
+        // The time limit of 1, 2 or 3 ms closes the connection before the response arrives, each time at another point
+        // of the service's work.
+        let _ = tokio::time::timeout(Duration::from_millis(limit_ms), probes.settle(part)).await;
     }
     let deadline = tokio::time::Instant::now() + Duration::from_secs(5);
     loop {
@@ -120,7 +124,7 @@ pub(super) async fn cut_off(probes: &Probes) -> Result<(), String> {
         let stock = probes.stock().await?;
         match released(before, stock, i64::try_from(closed).unwrap_or(0)) {
             Ok(()) => break,
-            // The interrupted call may still be running.
+            // The stock may differ for a while, because the service may still be working on an interrupted call.
             Err(why) if tokio::time::Instant::now() > deadline => return Err(format!("{closed} are closed; {why}")),
             Err(_) => tokio::time::sleep(Duration::from_millis(50)).await,
         }

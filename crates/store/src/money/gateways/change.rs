@@ -69,14 +69,16 @@ pub async fn set_default_gateway(client: &Client, name: &str) -> Result<bool, St
     Ok(set.await?)
 }
 
-/// Records payments of the pending orders that are paid at the default gateway and have none, one at each of these
-/// gateways. Their gateways are then queried whatever the default is. Returns the number of payments.
+/// Writes rows into `payments` for the pending orders that have none and so rely on the default gateway: one row per
+/// order and gateway in `gateways`. These gateways are then queried for the orders even if the default changes. Returns
+/// the number of rows.
 pub async fn record_default_trades(client: &Client, gateways: &[&str]) -> Result<i64, StoreError> {
     Ok(client.query_value("select overdue_record_trades($1)", &[&gateways]).await?)
 }
 
-/// Deletes the registered account of a gateway, so that the next process that starts registers its own. The default
-/// gateway stays. Returns false if there is no gateway with this name, or if trades are open there.
+/// Deletes the registered account of a gateway, so that the next process that starts registers its own. If the gateway
+/// is the default, it stays the default. Returns false if there is no gateway with this name, or if trades are open
+/// there.
 pub async fn forget_gateway(client: &Client, name: &str) -> Result<bool, StoreError> {
     Ok(client.query_value("select overdue_forget_account($1)", &[&name]).await?)
 }
@@ -89,17 +91,19 @@ pub async fn allow_other_account(client: &Client, name: &str) -> Result<(), Stor
     Ok(())
 }
 
-/// Gives the orders of an account that nobody can query to an operator: a pending order is parked at its deadline, and
-/// refunds need a decision. Returns the name under which the account keeps its trades.
+/// Marks the account of a gateway as one that cannot be queried, so that an operator decides about its trades: a
+/// pending order is parked at its deadline, and refunds wait for a decision. Returns the name under which the account
+/// keeps its trades.
 pub async fn give_up_gateway(client: &Client, name: &str) -> Result<String, StoreError> {
     Ok(client.query_value("select overdue_give_up_account($1)", &[&name]).await?)
 }
 
-/// Marks the open trades of a gateway as closed, because this database is a copy, and another one settles them. The
-/// next process that starts registers its own account.
+/// Marks the open trades of a gateway as closed. Call it in a copy of a database, because the original settles these
+/// trades. The next process that starts registers its own account.
 pub async fn disown_gateway(client: &Client, name: &str) -> Result<(), StoreError> {
     let disown = client.transaction(async |transaction| {
-        // The copy of a database that watches may begin to close at any time.
+        // The trades must be closed even during a watch, which normally forbids that, because the copy may be switched
+        // to closing at any time.
         transaction.batch_execute(UNGUARDED).await?;
         transaction.execute("select overdue_disown_trades($1)", &[&name]).await.map(drop)
     });

@@ -49,15 +49,15 @@ pub struct RegisteredGateway {
 }
 
 impl RegisteredGateway {
-    /// Returns the database that registered the account if it is another one than that of the first place. This
-    /// database is then a copy, and must not use the account.
+    /// Returns the database that registered the account, unless that is this database. With a result, this database is
+    /// a copy and must not use the account. `places` comes from `table_places`, which lists this database first.
     #[must_use]
     pub fn foreign_owner(&self, places: &[TablePlace]) -> Option<String> {
         foreign_owner(places, self.owner.as_deref()?)
     }
 }
 
-/// Returns the gateway to which a name belongs: the name itself, or that of the gateway whose account was replaced.
+/// Returns the gateway's name without a replaced account: `wechat` for both `wechat` and `wechat@merchant 1900009191`.
 #[must_use]
 pub fn gateway_of(name: &str) -> &str {
     name.split_once(ACCOUNT_SEPARATOR).map_or(name, |(gateway, _)| gateway)
@@ -82,8 +82,8 @@ pub async fn unknown_gateways(client: &Client) -> Result<Vec<(String, i64)>, Sto
     Ok(waiting.filter(|(.., is_registered)| !is_registered).map(|(name, orders, _)| (name, orders)).collect())
 }
 
-/// Returns registered gateways that no running worker or sweep has the settings of, with the number of overdue orders
-/// that wait for each.
+/// Returns registered gateways for which no running worker or sweep has settings, with the number of overdue orders
+/// that wait for each. A process has the settings of a gateway if its heartbeat lists a circuit breaker for it.
 pub async fn unserved_gateways(client: &Client, processes: &[ProcessRow]) -> Result<Vec<(String, i64)>, StoreError> {
     let workers = || processes.iter().filter(|process| process.serves("worker") || process.serves("sweep"));
     let is_served = |name: &str| {

@@ -9,8 +9,9 @@ use crate::{StoreError, TablePlace, table_places};
 /// Gateway in the settings of a process.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GatewayEntry {
-    /// Name of the gateway in the table `payments`. A process that also has the settings of an account that was
-    /// replaced, or is to be, has an entry for it whose name is that of [`replaced_gateway`](super::replaced_gateway).
+    /// Name of the gateway in the table `payments`. A process may also have the settings of a previous account
+    /// (`OVERDUE_PREVIOUS_…`). That account has an entry of its own, with the name that
+    /// [`replaced_gateway`](super::replaced_gateway) returns.
     pub name: String,
     /// Accounts whose trades the gateway reports. The first is registered, and the others count as the same account.
     pub accounts: Vec<String>,
@@ -64,9 +65,9 @@ pub enum GatewayConflict {
     },
 }
 
-/// Registers the gateways of a process's settings, and the default gateway for orders without a recorded payment,
-/// unless others are registered. `None` means that the process has no default. Returns the conflicts, about which
-/// nothing was changed.
+/// Registers the gateways of a process's settings, unless other accounts are registered for them. Also registers
+/// `default` as the gateway for orders without a recorded payment, unless there is one already. Returns the settings
+/// that conflict with the registered ones, which stay unchanged.
 ///
 /// An account replaces the registered one if the process has entries for both, or if an operator has allowed it.
 pub async fn register_gateways(
@@ -122,21 +123,21 @@ fn conflicts(
     entries: &[GatewayEntry],
     default: Option<&str>,
 ) -> Vec<GatewayConflict> {
-    // `copied` has the names of the gateways that another database has registered, and that database.
-    let (mut conflicts, mut copied) = (Vec::new(), (Vec::new(), None));
+    // Gateways that another database has registered are collected, so that they become a single conflict.
+    let (mut conflicts, mut copied_names, mut copied_from) = (Vec::new(), Vec::new(), None);
     for gateway in registered {
         let Some(account) = &gateway.account else { continue };
         let Some(here) = entries.iter().find(|entry| entry.name == gateway.name) else { continue };
         if let Some(owner) = gateway.foreign_owner(places) {
-            copied.0.push(gateway.name.as_str());
-            copied.1 = Some(owner);
+            copied_names.push(gateway.name.as_str());
+            copied_from = Some(owner);
         } else if !here.accounts.contains(account) {
             let (registered, here) = (account.clone(), here.accounts.join(" or "));
             conflicts.push(GatewayConflict::Account { name: gateway.name.clone(), registered, here });
         }
     }
-    if let (names, Some(owner)) = copied {
-        conflicts.push(GatewayConflict::Copy { names: names.join(", "), owner });
+    if let Some(owner) = copied_from {
+        conflicts.push(GatewayConflict::Copy { names: copied_names.join(", "), owner });
     }
     let registered = registered.iter().find(|gateway| gateway.is_default).map(|gateway| gateway.name.as_str());
     if let Some(here) = default

@@ -1,4 +1,5 @@
-//! Orders on their way from loading to closing.
+//! Types for closing an order. `OrderStore::load` returns a `LoadedOrder`, the worker builds a `CloseRequest` from it,
+//! and `OrderStore::settle` returns a `ClosedOrder`.
 
 use std::time::Duration;
 
@@ -20,9 +21,10 @@ pub struct LoadedOrder {
 /// Reason why an old order stays open.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Hold {
-    /// The order was overdue before Overdue first ran here. A message closes it nevertheless.
+    /// The order was overdue before Overdue first ran here. The sweep skips it, but a timeout message for it closes it.
     FirstStart,
-    /// The order was long overdue when a watch ended. Messages from the time of the watch do not close it.
+    /// The order was long overdue when a watch ended. Neither the sweep nor a timeout message closes it, because the
+    /// message may date from the watch.
     Switch,
 }
 
@@ -51,8 +53,8 @@ pub struct CloseRequest {
     pub deadline: Deadline,
     /// Revision as it was loaded.
     pub revision: Option<Revision>,
-    /// Payments that can no longer be made, according to their gateways. An order with another open payment is not
-    /// closed.
+    /// Trades that cannot be paid, as their gateways have confirmed. If the order has an open trade that is not listed
+    /// here, it is not closed.
     pub payments: Vec<PaymentFacts>,
     /// Time from the close to one more query of the trades, which the store schedules along with the close.
     pub recheck: Option<Duration>,

@@ -4,8 +4,8 @@ use order::{TimeoutId, TimeoutKind};
 use time::OffsetDateTime;
 use trace::TraceParent;
 
-/// Timeout that left its lane early. The worker returns it to the outbox, because the lane would not keep it the next
-/// time either.
+/// Timeout whose message left its lane early, for example because a policy of RabbitMQ limits the lane. The worker
+/// returns the timeout to the outbox, because a message that it published to the same lane would come back at once.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EarlyTimeout {
     /// ID of the order or timer.
@@ -14,7 +14,7 @@ pub struct EarlyTimeout {
     pub kind: TimeoutKind,
     /// Time at which the timeout is due.
     pub due: OffsetDateTime,
-    /// Time for which a relay does not send the timeout again.
+    /// Time that the timeout waits in the outbox before a relay may publish it again.
     pub wait: Duration,
     /// Trace of the timeout.
     pub trace: Option<TraceParent>,

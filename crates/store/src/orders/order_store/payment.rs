@@ -70,7 +70,7 @@ impl PaymentOutcome {
     }
 }
 
-/// Money that a gateway has received and that cannot be credited.
+/// Money that a gateway has received and that cannot be credited to an order. It is stored for an operator.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct UnmatchedPayment {
     /// Order for which the money was paid, if there is one.
@@ -83,7 +83,7 @@ pub struct UnmatchedPayment {
     pub money: ReportedPayment,
     /// Reason why the money cannot be credited.
     pub problem: String,
-    /// True if the gateway has refunded some or all of it.
+    /// True if the gateway has refunded some or all of the money.
     pub went_back: bool,
 }
 
@@ -104,14 +104,15 @@ pub struct TradeNote {
     pub next_query: Option<Duration>,
 }
 
-/// State of a trade that is not paid.
+/// State of a trade that has not paid its order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TradeFinding {
     /// The trade can no longer be paid.
     Gone,
-    /// The trade was paid, and its money is on record for an operator.
+    /// The trade was paid, but its money cannot be credited to the order, and is stored for an operator.
     Misplaced,
-    /// The gateway has no such trade, and that is final unless the trade was seen meanwhile.
+    /// The gateway has no such trade, and none can appear later. The trade counts as closed, unless another query has
+    /// found it meanwhile.
     Absent,
     /// The gateway has no such trade yet.
     NotFound,
@@ -122,8 +123,8 @@ pub enum TradeFinding {
 }
 
 impl TradeFinding {
-    /// Returns the name of the finding, as `trade_notes.sql` and the contract with the shop's service use it. There, a
-    /// trade whose money is misplaced is gone, too.
+    /// Returns the name of the finding, as `trade_notes.sql` and the contract with the shop's service use it. Neither
+    /// has a name for `Misplaced`, so it shares `gone`: such a trade cannot be paid again either.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {

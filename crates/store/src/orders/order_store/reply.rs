@@ -32,7 +32,7 @@ pub enum ItemReply<T> {
     /// Another transaction holds the order or its stock, or the order takes too long; the text has the cause. Nothing
     /// was done: retry later.
     Locked(String),
-    /// The store will never do this; the text has the cause.
+    /// The store rejects the request for this order, and a retry would not help; the text has the cause.
     Refused(String),
     /// Nothing was done: retry after this time.
     Later(Duration),

@@ -5,7 +5,8 @@ use trace::TraceParent;
 use crate::sql::{DatabaseClock, agreeing_array};
 use crate::{EarlyTimeout, StoreError};
 
-/// Writes rows into the outbox that count as claimed until their wait is over, so that no relay sends them before.
+/// Puts timeouts back into the outbox, and returns the database's time. Each row is written as if a relay had claimed
+/// it until the end of its `wait`, so that no relay publishes it earlier.
 pub(super) async fn return_to_outbox(
     client: &Client,
     clock: &DatabaseClock,

@@ -26,12 +26,13 @@ pub(super) async fn load(
     let rows = client.query(LOAD, &[&ids, &gateway]).await?;
     let time = clock.time_of_load(&rows)?;
     let mut items: HashMap<OrderId, ItemReply<LoadedOrder>> = HashMap::with_capacity(rows.len());
-    // An order has a row per payment, but at least one.
+    // The query returns a row per payment, and at least one per ID. Only more rows than IDs can mean a duplicate.
     let duplicates = if rows.len() > ids.len() { duplicate_orders(&rows)? } else { HashSet::new() };
     for row in rows {
         let Ok(id) = OrderId::new(row.try_get("id")?) else { continue };
         match items.get_mut(&id) {
-            // `is_deleted` may be true in only some rows of a deleted order, so a later row replaces `Unknown`.
+            // An ID without an order counts as a deleted order if one of its payments is old enough, which `load.sql`
+            // decides per row. So a later row can show a deleted order where an earlier one gave `Unknown`.
             Some(item @ ItemReply::Unknown) => *item = order_item(&row)?,
             Some(item) => add_payment(item, &row),
             None => drop(items.insert(id, order_item(&row)?)),
@@ -45,7 +46,8 @@ pub(super) async fn load(
     Ok(Reply { time, items })
 }
 
-/// Returns the orders that a view shows more than once. Each of their rows comes with the same payment.
+/// Returns the orders that a view shows more than once. The join in `load.sql` repeats the payments for each copy of an
+/// order, so a duplicate shows as two rows with the same order, gateway and trade number.
 fn duplicate_orders(rows: &[Row]) -> Result<HashSet<OrderId>, tokio_postgres::Error> {
     let (mut seen, mut duplicates) = (HashSet::with_capacity(rows.len()), HashSet::new());
     for row in rows {
@@ -93,6 +95,7 @@ fn order_facts(row: &Row, status: &str) -> Result<OrderFacts, String> {
     let deadline = row.try_get("payment_deadline").map_err(|error| causes(&error))?;
     let status = match status.parse() {
         Ok(status) => status,
+        // A misspelled status, such as `PENDING`, is an error, so that the order does not count as paid.
         Err(error) if OrderStatus::like(status).is_some() => return Err(format!("{error}")),
         // A shop may use further statuses. None of them stands for an order that can still be paid.
         Err(_) => OrderStatus::Paid,
@@ -107,12 +110,14 @@ fn deleted_order_facts(row: &Row) -> Result<OrderFacts, tokio_postgres::Error> {
     Ok(OrderFacts { status: OrderStatus::Cancelled, deadline, payments: payment_facts(row)?.into_iter().collect() })
 }
 
-/// Returns the row's trade if it is on record.
+/// Returns the row's trade if it is stored in `payments`. Returns `None` for a trade that `load.sql` only assumes, at
+/// the default gateway.
 fn recorded_trade(row: &Row) -> Result<Option<RecordedTrade>, tokio_postgres::Error> {
     let Some(is_seen) = row.try_get("is_trade_seen")? else { return Ok(None) };
     Ok(Some(RecordedTrade { gateway: row.try_get("gateway")?, trade_no: row.try_get("trade_no")?, is_seen }))
 }
 
+/// Returns the payment of a row, or `None` if the row names no gateway.
 fn payment_facts(row: &Row) -> Result<Option<PaymentFacts>, tokio_postgres::Error> {
     let gateway: Option<String> = row.try_get("gateway")?;
     let Some(gateway) = gateway.filter(|gateway| gateway != NO_GATEWAY) else { return Ok(None) };

@@ -1,11 +1,12 @@
 -- Returns orders as they are now, with a row per payment at a gateway. $1: order IDs. $2: gateway of orders without a
--- row in `payments`; null stands for the default gateway, if there is one and its trade numbers can be like the order's
--- ID.
+-- row in `payments`; null stands for the default gateway, if there is one and the order's ID matches its pattern for trade numbers
+-- (`gateways.trade_nos`).
 --
--- An ID without an order has a null status. `is_deleted` is true if there was such an order: its log outlives it, and
--- so does a payment, which counts once it is older than a transaction may take to commit. `is_held_by_switch` is null
--- unless the order waits for `overdue order close-old`. `now` is read per row, because the time of the statement is that
--- of its start. Times beyond the years 2000 to 9000, such as infinity, are cut: Rust's clock types cannot hold them.
+-- An ID without an order has a null status. `is_deleted` is true if the ID still has rows in the log or a payment, because both outlive a
+-- deleted order. A payment counts only after ten seconds, because the transaction that creates its order may not have committed yet.
+-- `is_held_by_switch` is null unless the order is held, that is, waits for `overdue order close-old`. It is then true if the switch from
+-- watching has held the order, and false if the first start has. `now` is read per row, because `statement_timestamp()` stays at the start
+-- of the statement. Times beyond the years 2000 to 9000, such as infinity, are cut: Rust's clock types cannot hold them.
 --
 -- `offset 0` keeps PostgreSQL from turning a subquery into a join, so that it runs per row, by index.
 select wanted.id,

@@ -59,7 +59,8 @@ impl PostgresStore {
         Self { client, clock, locks, spellings: Arc::default() }
     }
 
-    /// Returns an ID that was loaded before in the spelling that the table of orders uses.
+    /// Returns an ID as the table of orders spells it. The spelling differs only for a UUID, and is known only after
+    /// the order was loaded.
     #[must_use]
     pub fn stored_id(&self, id: &OrderId) -> OrderId {
         self.spellings.stored_id(id)
@@ -73,7 +74,7 @@ impl PostgresStore {
         ready::ready_to_load(&self.client, &self.clock).await
     }
 
-    /// Returns the reason why this user could not close or pay orders, such as a missing right. Runs no change.
+    /// Returns the reason why this user could not close or pay orders, such as a missing right. Changes nothing.
     pub async fn closing_problem(&self) -> Result<Option<String>, StoreError> {
         ready::closing_problem(&self.client).await
     }
@@ -96,6 +97,8 @@ pub fn order_statements() -> [(&'static str, &'static str); 6] {
 impl OrderStore for PostgresStore {
     async fn load(&self, ids: &[OrderId], gateway: Option<&str>) -> StoreResult<LoadedOrder> {
         let mut reply = load::load(&self.client, &self.clock, ids, gateway).await?;
+        // The table may spell a UUID differently than the message does, so unknown IDs are loaded again in their other
+        // spellings. A spelling that is found is remembered for the calls that change the order.
         let is_unknown = |id: &&OrderId| matches!(reply.items.get(*id), Some(ItemReply::Unknown));
         let mut candidates: Vec<(&OrderId, OrderId)> = Vec::new();
         for id in ids.iter().filter(is_unknown) {

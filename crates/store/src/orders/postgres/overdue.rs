@@ -1,5 +1,5 @@
-//! Queries of the sweep for overdue orders. Orders that were due before `held_before` are left out of its pages,
-//! because they wait for `overdue order close-old`.
+//! Queries of the sweep for overdue orders. Its pages leave out held orders, which were due before
+//! `order_book.held_before` and wait for `overdue order close-old`.
 
 use std::collections::HashSet;
 
@@ -22,8 +22,9 @@ pub(super) async fn page(client: &Client, page: &PageRequest) -> Result<OverdueP
     Ok(OverduePage { ids: order_ids(&rows, "id")?, next: PageCursor::end(&rows, page.orders_max)? })
 }
 
-/// Returns the orders whose deadline was in the past when it was set. The log shows that by a row that made the order
-/// pending and is not older than the deadline. Orders that were due before Overdue first ran here count, too.
+/// Returns the orders whose deadline was in the past when it was set. Such an order has a row in the log that made it
+/// pending after its deadline, or less than 0.2 seconds before. Orders that were due before Overdue first ran on this
+/// database count, too. The sweep does not take any of them as a sign of a lost message.
 pub(super) async fn backdated(client: &Client, ids: &[OrderId]) -> Result<HashSet<OrderId>, StoreError> {
     let ids: Vec<&str> = ids.iter().map(OrderId::as_str).collect();
     let backdated = "select o.id from orders o

@@ -40,7 +40,8 @@ pub(super) async fn ready_to_load(client: &Client, clock: &DatabaseClock) -> Res
     as_fault_of_all(client, tried.await).await
 }
 
-/// Has the statements that settle orders planned, for which PostgreSQL checks rights and views. Returns its refusal.
+/// Runs `explain` on the statements that settle orders, because PostgreSQL checks rights and views when it plans a
+/// statement. Returns PostgreSQL's error if it refuses one of them.
 pub(super) async fn closing_problem(client: &Client) -> Result<Option<String>, StoreError> {
     let by = Actor::on_timeout("worker");
     let statements = [(close::CLOSE, close::columns(&by, None, false)(&[])), (pay::PAY, pay::columns(&by, None)(&[]))];
@@ -53,7 +54,7 @@ pub(super) async fn closing_problem(client: &Client) -> Result<Option<String>, S
     Ok(None)
 }
 
-/// Converts the refusal of a statement without orders, which would be that of every order.
+/// Converts `Refused` to `Misconfigured`: a statement that fails without any order would fail for every order.
 async fn as_fault_of_all(client: &Client, tried: Result<ServerTime, StoreError>) -> Result<ServerTime, StoreError> {
     let problem = match tried {
         Err(StoreError::Refused(text)) => text,

@@ -8,11 +8,13 @@ use order::OrderId;
 
 use crate::Reply;
 
-/// IDs from messages with the spelling that `orders` uses, if it is another.
+/// Map from an ID as a message spells it to the ID as `orders` spells it. `PostgresStore::load` adds the IDs whose
+/// spellings differ. A call that changes orders then uses `translate`, and `Translation::reply` to convert back.
 #[derive(Default)]
 pub(super) struct UuidSpellings(Mutex<HashMap<OrderId, OrderId>>);
 
-/// Maximum number of stored spellings. A deleted one is found again when its order is loaded.
+/// Maximum number of stored spellings. A full map is emptied, and each spelling is found again when its order is
+/// loaded.
 const SPELLINGS_MAX: usize = 65_536;
 
 /// Items of a call with the IDs that `orders` uses.

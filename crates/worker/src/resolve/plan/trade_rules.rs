@@ -16,6 +16,7 @@ use crate::resolve::order_source::OrderSource;
 #[derive(Debug, Clone)]
 pub(crate) struct TradeRules {
     pub(crate) source: OrderSource,
+    /// Delay after which a trade that its gateway did not find is queried once more.
     pub(crate) look_again_after: Duration,
     /// Time after its creation during which a trade may still appear at the gateway, unless the shop has set a limit.
     pub(crate) payable_for: Duration,
@@ -31,8 +32,9 @@ pub(crate) struct AfterClose {
 
 impl TradeRules {
     /// Plans what follows the close of an order. A trade that its gateway did not find may have been under way, so it
-    /// is queried once more. Either a message schedules that, or the order store does so with the close, after the
-    /// returned time.
+    /// is queried once more. For an order from a queue, the `recheck` of the first result schedules that query as a
+    /// message. Other sources publish no messages, so the second result is the delay after which the order store
+    /// schedules the query, as part of the close.
     pub(crate) fn after_close(
         &self,
         id: &OrderId,
@@ -44,7 +46,8 @@ impl TradeRules {
             return (None, None);
         }
         let is_absent = |answer: &TradeAnswer| matches!(answer.verdict, Verdict::Absent { .. });
-        // The sweep's query is due a third later than the message, so it happens only if the message was lost.
+        // The sweep also queries the trade, in case the message is lost. Its delay is a third longer, so that the
+        // message normally comes first.
         let next_query = Some(self.look_again_after + self.look_again_after / 3);
         let note = |answer: &&TradeAnswer| match is_absent(answer) {
             true => TradeNote { next_query, ..answer.note_finding(TradeFinding::Missed) },
@@ -73,6 +76,7 @@ impl TradeRules {
             let TradeQuery { payment: queried, queried_at, .. } = &answer.query;
             let payable_until = match &answer.verdict {
                 Verdict::Absent { payable_until } => *payable_until,
+                // `Person` means that an operator must decide. Without money, the trade is followed like an absent one.
                 Verdict::Person { money: None, .. } => {
                     queried.payable_until.unwrap_or(queried.created_at + self.payable_for)
                 }
@@ -91,8 +95,9 @@ impl TradeRules {
             // The time of the query counts, because the trade may have appeared between query and answer.
             let is_rechecked = recheck_due_at <= *queried_at;
             if is_rechecked && payable_until <= *queried_at {
-                // `Absent` is not recorded for a trade that counts as created, so such a trade is recorded as gone: the
-                // gateway denies it, or nobody has scanned its code.
+                // The order store ignores the finding `Absent` for a trade that is on record as created. Such a trade
+                // is noted as `Gone`, so that its queries end: the gateway denies it, or no customer has scanned its QR
+                // code.
                 let is_created = matches!(answer.verdict, Verdict::Person { .. }) || queried.prepay == Prepay::Created;
                 notes.push(answer.note_finding(if is_created { TradeFinding::Gone } else { TradeFinding::Absent }));
                 continue;

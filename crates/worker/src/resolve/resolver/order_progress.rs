@@ -23,7 +23,7 @@ pub(crate) struct OrderProgress<'a> {
     pub(crate) queries: GatewayQueries<'a>,
     /// Number of rounds since the last answer of a gateway.
     pub(crate) round: u32,
-    /// Start of the round.
+    /// Successes of the order store before this round, by which `FailureHistory` judges the orders that fail in it.
     pub(crate) start: CallStart,
     /// Back-off between rounds.
     pub(crate) delays: Delays,
@@ -46,12 +46,12 @@ impl<'a> OrderProgress<'a> {
         }
     }
 
-    /// Opens the orders again whose gateways have answered.
+    /// Stores the answers of gateways, and adds their orders to the next round.
     pub(crate) fn take_answers(&mut self, answers: Vec<TradeAnswer>) {
         self.round = 0;
         self.delays.reset();
         for answer in answers {
-            // The answers about an order follow each other.
+            // The answers about one order are adjacent, so comparing with the last ID avoids duplicates.
             if self.batch.open.last() != Some(&answer.query.id) {
                 self.batch.open.push(answer.query.id.clone());
             }
@@ -96,7 +96,7 @@ impl<'a> OrderProgress<'a> {
     pub(crate) fn finish_plan(&mut self, plan: Plan) -> Vec<TradeNote> {
         let Plan { mut notes, after_close, ended, rechecks, reload, .. } = plan;
         for (id, outcome) in ended {
-            // An outcome that only waits must not replace what an earlier round has done.
+            // An outcome that changes nothing must not replace that of an earlier round, such as `Paid`.
             let only_waits = matches!(outcome, Outcome::Unchanged | Outcome::Retried(_) | Outcome::Held(_));
             if only_waits && self.batch.settled.outcomes.contains_key(&id) {
                 continue;

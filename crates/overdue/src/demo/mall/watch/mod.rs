@@ -33,8 +33,9 @@ struct ShopWithJob {
     closed_by_job: Mutex<BTreeSet<u64>>,
 }
 
-/// Time between two runs of the job, and the age of the orders that it closes.
+/// Time between two runs of the job.
 const JOB_EVERY: Duration = Duration::from_secs(1);
+/// Age in seconds from which the job closes an unpaid order: three seconds after the normal deadline.
 const JOB_WAITS_S: u32 = TIMEOUTS.normal_s + 3;
 
 /// Time after which a slow customer pays: after the deadline, and before the job.
@@ -55,6 +56,7 @@ pub(super) async fn play(shop: MallShop, arrivals: Arrivals, deployment: Deploym
         let report = watch_report::make(&deployment.scope, None, orders_max).await?;
         report.ok_or_else(|| Failure::other("Overdue has not watched"))
     };
+    // The report is made twice: a short one for printing, and one with all orders for the comparison.
     let (mut lines, complete) = (text::lines(&report(ORDERS_PRINTED).await?), report(u32::MAX).await?);
     deployment.stop().await?;
     let facts = shop.facts(complete.comparison).await?;
@@ -66,7 +68,8 @@ pub(super) async fn play(shop: MallShop, arrivals: Arrivals, deployment: Deploym
 
 impl DemoShop for ShopWithJob {
     async fn place_order(&self, number: u32) -> Result<Visit, Failure> {
-        // In this scenario, two groups of customers pay slowly instead, so that the report has differences to show.
+        // Customers with these two behaviours pay after the deadline but before the job instead, so that the report has
+        // differences to show. All others behave as in the demo without a watch.
         if !matches!(behaviour(number), Behaviour::CancelAndPayAtGateway | Behaviour::PayTwice) {
             return self.shop.place_order(number).await;
         }
@@ -87,7 +90,7 @@ impl DemoShop for ShopWithJob {
         Ok(Counts { closed, cancelled: counts.cancelled - closed, ..counts })
     }
 
-    /// Returns true if the job has nothing left to close, and the watch has seen all that has happened.
+    /// Returns true if the job has nothing left to close, and the report of the watch matches the shop's tables.
     async fn is_settled(&self, _: &VisitCounts) -> Result<bool, Failure> {
         if self.shop.mall.has_orders_for_job().await? {
             return Ok(false);

@@ -9,8 +9,9 @@ use store::{Comparison, OrderGroup, WatchedOrder};
 
 /// Data that is collected at the end of the demo.
 pub(super) struct Facts {
-    /// Report with all its orders.
+    /// Report of the watch, whose groups list all their orders.
     pub(super) comparison: Comparison,
+    /// Orders as the shop's tables have them.
     pub(super) orders: Vec<StoredOrder>,
     pub(super) closed_by_job: BTreeSet<u64>,
     /// States of the trades at Alipay, by their numbers.
@@ -38,6 +39,9 @@ impl Facts {
             let is_touched = order.is_modified || matches!(trade, Some(State::Closed | State::Refunded));
             let was_paid_afterwards = is_in(&would_close) && (has_money || order.state == OrderState::Paid);
             let has_closed_paid = is_closed && has_money;
+            // Each rule is a condition that is true on a fault, and the end of the sentence about the fault. The last
+            // four require that an order is in a group of the report exactly if the shop's tables and Alipay put it
+            // there.
             let rules = [
                 (is_touched, "were changed by Overdue"),
                 (is_unpaid && !is_in(&would_close) && !is_in(&closed_first), "are missing among the unpaid ones"),

@@ -13,12 +13,15 @@ use crate::run::context::Context;
 use crate::run::stores::Stores;
 use crate::run::tasks::Tasks;
 
-/// Starts the sweep: the role that closes overdue orders and fires overdue timers whose message was lost. One process
-/// at a time leads it, and also runs `search.rs`, `prune.rs` and `tidy.rs`. `tidy` has the connection for the last two.
-/// The work of `tidy.rs` ends when the returned handle is dropped.
+/// Starts the sweep: the role that closes overdue orders and fires overdue timers whose message was lost. It also
+/// starts the tasks of `search.rs`, `prune.rs` and `tidy.rs`, which work only while this process leads the sweep; one
+/// process at a time does. The parameter `tidy` is the database client of the last two tasks. The task of `tidy.rs`
+/// ends when the returned handle is dropped.
 pub(super) fn start(context: &Context<'_>, stores: &Stores, tidy: Client, tasks: &mut Tasks) -> AbortOnDropHandle<()> {
     let Stores { client, mut orders, timers } = stores.clone();
     if context.mode() == Mode::Watching {
+        // During a watch, the sweep needs a `WatchingStore` of its own, because the one in `stores` is made for orders
+        // that arrive by message (`WatchingStore::for_messages`).
         orders = orders.through(context.store(&client, WatchingStore::new));
     }
     let (settings, gateways, shutdown) = (context.settings.sweep(), &context.gateways, context.shutdown.clone());

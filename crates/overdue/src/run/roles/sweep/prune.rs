@@ -9,8 +9,8 @@ use worker::WorkerMetrics;
 /// Time between two checks whether this process leads.
 const LEAD_EVERY: Duration = Duration::from_secs(1);
 
-/// Limits of the pause between two runs, and the pause as a multiple of the time that a run took. Each run reads all
-/// orders.
+/// The pause after a run is `REST_FACTOR` times as long as the run took, within these limits. It grows with the run
+/// because each run reads all orders, which loads the database.
 const PAUSE_MIN: Duration = Duration::from_mins(1);
 const PAUSE_MAX: Duration = Duration::from_hours(12);
 const REST_FACTOR: u32 = 20;
@@ -34,7 +34,8 @@ pub(super) async fn run(client: Client, keep: Duration, metrics: WorkerMetrics) 
     }
 }
 
-/// Returns false if this process has lost the lead before the end of the run.
+/// Deletes, page by page, the orders that ended longer ago than `keep`. Returns false if this process stopped leading
+/// the sweep before the last page.
 async fn prune(client: &Client, keep: Duration, metrics: &WorkerMetrics) -> Result<bool, StoreError> {
     let mut pruning = Pruning::begin(client, keep, false).await?;
     while let Some(rows) = pruning.next_page().await? {

@@ -14,7 +14,7 @@ use worker::WorkerMetrics;
 
 use crate::order_location::OrderLocation;
 
-/// Time between two attempts to read the mode. The sweep reports a database that does not answer.
+/// Time between two attempts to read the mode. Errors are not logged, because the sweep reports them itself.
 const RETRY_EVERY: Duration = Duration::from_secs(1);
 
 /// Runs the searches that this deployment needs. `metrics` show whether this process leads the sweep.
@@ -26,6 +26,7 @@ pub(super) async fn run(
     mode: Mode,
     remind_before: Option<Duration>,
 ) {
+    // `period` is the current or last watch, or `None` if the deployment has never watched.
     let period = loop {
         match store::watch_period(&client).await {
             Ok(period) => break period,

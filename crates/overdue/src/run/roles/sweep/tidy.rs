@@ -13,7 +13,7 @@ use worker::WorkerMetrics;
 /// settled.
 const SETTLE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Searches per deletion of old rows.
+/// Number of searches between two deletions of old rows, which thus happen about once a minute.
 const SEARCHES_PER_DELETION: u32 = 60;
 
 /// Pause between two deletions, for other users of the database.
@@ -26,8 +26,8 @@ pub(super) fn start(client: Client, metrics: WorkerMetrics, mode: Mode) -> Abort
         let warnings = Throttle::default();
         let mut took = Duration::ZERO;
         for round in 1_u32.. {
-            // Adding up the stock of a million pending orders takes long: the search rests for twenty times as long as
-            // it took.
+            // The pause is at least twenty times as long as the last search took, because adding up the stock of a
+            // million pending orders is slow, and must not keep the database busy.
             tokio::time::sleep(SETTLE_INTERVAL.max(took * 20)).await;
             if metrics.sweep_leader.get() == 0 {
                 continue;

@@ -5,7 +5,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-/// Time for which calls skip a row after finding it locked for long.
+/// Time for which a row is remembered. Meanwhile, calls try its lock once and do not wait for it.
 const SKIPPED_FOR: Duration = Duration::from_secs(5);
 
 /// Row that another transaction holds.

@@ -1,4 +1,4 @@
--- Locks the stock of orders without waiting. Returns the orders whose stock another transaction holds, with the SKUs.
+-- Locks the stock of orders without waiting. Returns the orders with a SKU that another transaction has locked, and those SKUs.
 -- $1: order IDs. A SKU without a row in `inventory` blocks no order.
 with lines as materialized (
     select i.order_id, i.sku_id from order_items i where i.order_id = any($1::text[])

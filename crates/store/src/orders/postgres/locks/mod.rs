@@ -1,4 +1,8 @@
 //! Transactions that lock the orders that they change.
+//!
+//! A call first tries one transaction for all of its orders (`run_for_all`). If a lock times out, or one did recently,
+//! `run_without_held` takes over: it repeats `run_for_free`, which skips locked rows, for a short time, and reports the
+//! orders that remain. In this folder, "held" means locked by another transaction.
 
 mod held_rows;
 mod pipelined_transaction;
@@ -17,7 +21,7 @@ use self::pipelined_transaction::{COMMIT, PipelinedTransaction, begin};
 use crate::sql::{Columns, DatabaseClock, Failure, arguments};
 use crate::{ItemReply, StoreError};
 
-/// Result of a statement for the orders that it could lock.
+/// Result of a statement that has run for those orders of a call that could be locked.
 pub(crate) struct Locked {
     /// Rows that the statement returned.
     pub(crate) rows: Vec<Row>,
@@ -42,10 +46,12 @@ pub(super) struct OrderLocks {
     doublings: AtomicU32,
 }
 
-/// Statement that runs under the same locks before that of a call, with a function for its arguments.
+/// Preparatory statement: its SQL, and the function that makes its arguments. It runs in the transaction of a call,
+/// after the orders are locked and before the call's main statement.
 pub(crate) type FirstStatement<T> = (&'static str, fn(&[T]) -> Columns<'_>);
 
-/// Statement of a call, and how to apply it to any part of the call's items.
+/// Statement of a call, with the functions that apply it to any subset of the call's items. An item is a request about
+/// one order, such as a close or a payment.
 struct Call<'a, T, C> {
     id: fn(&T) -> &OrderId,
     first: Option<FirstStatement<T>>,
@@ -57,8 +63,9 @@ struct Call<'a, T, C> {
 
 pub(super) const LOCK_ORDERS: &str = include_str!("lock_orders.sql");
 
-/// Variant of [`LOCK_ORDERS`] that does not wait: rows that another transaction holds are left out. It is not the first
-/// choice, because an order whose payment commits a moment later would have to come back through a lane.
+/// Variant of [`LOCK_ORDERS`] that does not wait: rows that another transaction holds are left out. A call tries the
+/// waiting variant first, because an order that is skipped must be retried by a new message, even if its lock is
+/// released a moment later.
 const LOCK_FREE_ORDERS: &str = concat!(include_str!("lock_orders.sql"), " skip locked");
 
 const LOCK_STOCK: &str = include_str!("lock_stock.sql");
@@ -71,7 +78,7 @@ const FREE_ROW_TIMEOUT: Duration = Duration::from_millis(100);
 const HELD_FOR_LONG: Duration = Duration::from_millis(300);
 const ATTEMPT_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Time limit of a call, and the addition per order. A batch normally takes a tenth of it.
+/// The time limit of a call is `CALL_MAX` plus `ORDER_MAX` per order. A batch normally takes a tenth of that limit.
 const CALL_MAX: Duration = Duration::from_millis(500);
 const ORDER_MAX: Duration = Duration::from_millis(1);
 
@@ -80,7 +87,8 @@ impl OrderLocks {
         Self { client, clock, held_rows: HeldRows::default(), doublings: AtomicU32::new(0) }
     }
 
-    /// Locks the orders of these items and runs the statement for them, which compares the clocks itself.
+    /// Locks the orders of these items and runs the statement for them. The statement must compare the clocks of
+    /// database and process, and report the result as `DatabaseClock::time_of_change` expects it.
     pub(super) async fn run<T: Clone>(
         &self,
         items: &[T],
@@ -105,6 +113,7 @@ impl OrderLocks {
         }
         let call = Call { id, first, statement, columns, time_limit: self.time_limit(items.len()) };
         let held_for_long = self.held_rows.recent();
+        // While rows are known to be held for long, the attempt that waits is skipped, as if its lock had timed out.
         let mut result = Err(Failure::Locked(String::new()));
         if held_for_long.is_empty() {
             result = self.run_for_all(items, &call).await;
@@ -122,8 +131,8 @@ impl OrderLocks {
         Ok(Locked { rows, held, time })
     }
 
-    /// Runs the statement without orders and rolls it back, which shows whether everything exists that it names, and
-    /// may be used.
+    /// Runs the statement without orders and rolls it back, which shows whether its tables, columns and functions exist
+    /// and this user may use them.
     pub(super) async fn dry_run(&self, statement: &str, columns: &Columns<'_>) -> Result<(), Failure> {
         let run = self.client.within(async |client| {
             let lock = client.prepare_cached(LOCK_ORDERS).await?;
@@ -251,6 +260,8 @@ impl OrderLocks {
         let _ = self.doublings.fetch_update(Ordering::Relaxed, Ordering::Relaxed, less);
     }
 
+    /// Returns the time limit of a call about this many orders. It is doubled eight times at most, and never exceeds
+    /// the client's statement timeout.
     fn time_limit(&self, orders: usize) -> Duration {
         let doublings = self.doublings.load(Ordering::Relaxed).min(8);
         let orders = u32::try_from(orders).unwrap_or(u32::MAX);

@@ -38,8 +38,9 @@ impl Drop for PipelinedTransaction<'_> {
     }
 }
 
-/// Returns the statements that begin a transaction with these limits, and with the times at which the database's clock
-/// agrees with that of this process.
+/// Returns the statements that begin a transaction with these limits. They also set `overdue.agreeing_times`, the
+/// earliest and latest time that agree with the clock of this process. `close_orders.sql` and `record_payments.sql`
+/// change nothing if the database's clock is outside that range.
 pub(super) fn begin(statement_timeout: Duration, lock_timeout: Option<Duration>) -> String {
     let begin = format!(
         "begin; set local statement_timeout = {}; set local overdue.agreeing_times = '{}'",

@@ -1,5 +1,6 @@
 -- Returns true if a payment already pays its order or is refunded. $1: order ID. $2: transaction ID. $3: gateway.
--- Gateways are compared without the `@account` that a replaced account adds to the name. Only numbers with `overdue-` are real refunds.
+-- When the merchant account of a gateway is replaced, its old rows get the name `gateway@account`, so only the part before `@` is compared.
+-- Only rows of `refunds` whose number begins with `overdue-` are refunds; the others are cases for an operator.
 select exists (select from orders o where o.id = $1 and o.status::text = 'paid' and o.transaction_id = $2 offset 0)
     or exists (select from payments p where p.order_id = $1 and split_part(p.gateway, '@', 1) = split_part($3, '@', 1) and p.state = 'paid' and p.transaction_id = $2 offset 0)
     or exists (select from refunds r

@@ -6,8 +6,8 @@ use crate::sql::{bigint, order_ids};
 
 pub(crate) const OPEN_PAYMENTS: &str = include_str!("open_payments.sql");
 
-/// Returns orders that have ended and have an open payment that is due for a query at its gateway. No orders means that
-/// no payment is due.
+/// Returns orders that have ended and have an open payment that is due for a query at its gateway. An empty list means
+/// that no payment is due.
 pub(crate) async fn ended_orders(client: &Client, orders_max: usize) -> Result<Vec<OrderId>, StoreError> {
     loop {
         let rows = client.query(OPEN_PAYMENTS, &[&bigint(orders_max)]).await?;

@@ -1,11 +1,11 @@
 -- Returns orders that have ended, were deleted or were extended, and have an open payment that is due for a query at its
--- gateway. Due payments that need no query give a null.
+-- gateway. A row with a null ID stands for due payments that need no query, so that the caller can distinguish such a page from the end.
 -- $1: maximum number of payments.
 --
 -- The next query of each payment is put off by a quarter of the payment's age, from five seconds to six hours. A
 -- payment of a pending order is due again at the order's deadline. If the order was extended after its deadline, the gateway
--- may have closed the trade, so the payment is due a few times in the next ten minutes. The search uses the time of the statement, because
--- PostgreSQL cannot search an index by clock_timestamp(), which may differ per row.
+-- may have closed the trade, so the payment is queried a few times in the ten minutes after the extension. The search uses the time of the
+-- statement, because PostgreSQL cannot search an index by clock_timestamp(), which may differ per row.
 --
 -- Payments that began while their order was being closed are found, too. The trigger that refuses payments of ended
 -- orders does not lock the order, because a shop that writes the payment first would then deadlock with the close.
@@ -21,7 +21,7 @@ with due as materialized (
 found as materialized (
     select due.*, o.id is null as has_no_order, o.status::text as status, o.payment_deadline,
            case when o.status::text = 'pending' and due.prepay <> 'none' and o.payment_deadline > clock_timestamp() then (
-               -- The first row of the log is that of the order's creation.
+               -- An extension is a row of the log with the status pending. Rows of the order's first second stem from its creation.
                select max(l.at) from order_log l
                where l.order_id = o.id collate "C" and l.to_status = 'pending' and l.at > clock_timestamp() - interval '10 minutes'
                  and l.at > o.created_at + interval '1 second')

@@ -6,7 +6,8 @@ use crate::{StoreError, TradeFinding, TradeNote};
 /// Beginning of the numbers of trades that belong to a combined payment: `combined:PAYMENT:TRADE`.
 const COMBINED: &str = "combined:";
 
-/// Records what gateways have reported about trades that are not paid.
+/// Records what gateways have reported about trades that are not paid. If a closed trade is part of a combined payment,
+/// by which a customer pays several orders at once, the other parts are recorded as closed, too.
 pub(crate) async fn record(client: &Client, notes: &[TradeNote]) -> Result<(), StoreError> {
     // All transactions lock rows by ascending ID, which prevents deadlocks.
     let mut notes = notes.to_vec();
@@ -29,12 +30,12 @@ pub(crate) async fn record(client: &Client, notes: &[TradeNote]) -> Result<(), S
 /// Returns the beginning that the numbers of all trades of a combined payment at WeChat Pay share, or `None` if the
 /// trade belongs to none.
 fn combined_payment(note: &TradeNote) -> Option<&str> {
-    // The name of a replaced account follows after an `@`.
+    // After its merchant account was replaced, a gateway is named `gateway@account` in the old rows.
     if note.gateway.split('@').next() != Some("wechat") {
         return None;
     }
-    let own = note.trade_no.strip_prefix(COMBINED)?.find(':')?;
-    Some(&note.trade_no[..COMBINED.len() + own + 1])
+    let payment_no_len = note.trade_no.strip_prefix(COMBINED)?.find(':')?;
+    Some(&note.trade_no[..COMBINED.len() + payment_no_len + 1])
 }
 
 /// Records that the other trades of a combined payment are closed, too, because the gateway closes them together. They

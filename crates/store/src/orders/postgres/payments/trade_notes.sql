@@ -7,10 +7,10 @@
 -- gone: the trade can no longer be paid.
 -- absent: the gateway has no such trade, and none can appear later.
 -- not_found: the gateway has no such trade yet.
--- missed: as not_found, and the order was closed on this report, so the time counts from now.
+-- missed: as not_found, and the order was closed on this report, so `not_found_at` is set to now, even if it was set before.
 -- exists: the gateway has the trade.
--- $5: first and last time that agree with the clock of the process. Nothing is recorded outside them, and the gateway is queried again,
--- because a trade could count as missing for too long or not long enough.
+-- $5: first and last time that agree with the clock of the process. If the database's clock is outside them, nothing is recorded, because a
+-- wrong `not_found_at` would make a trade count as missing for too long or not long enough. The gateway is then queried again.
 -- $6: seconds until the sweep queries the trades that were missed.
 -- $7: true if the gateway has reported that it has the trade.
 --
@@ -30,8 +30,7 @@ where statement_timestamp() between ($5::text::timestamptz[])[1] and ($5::text::
 on conflict (order_id, gateway, trade_no) do update
 set state = case
         when excluded.not_found_at is not null then payments.state
-        -- `absent` comes from an older query than the report that the trade exists. The later query will close the
-        -- trade.
+        -- The finding is `absent`, but the trade is known to exist, so the finding is outdated. The trade keeps its state.
         when excluded.prepay = 'none' and payments.prepay = 'created' then payments.state
         else excluded.state
     end,
@@ -39,7 +38,7 @@ set state = case
     not_found_at = case
         -- The gateway has the trade.
         when excluded.prepay = 'created' or (excluded.prepay = 'attempted' and excluded.state = 'closed' and excluded.seen_at is not null) then null
-        -- The report is older than the end of the trade.
+        -- The trade is closed already, so this report is outdated.
         when payments.state = 'closed' then payments.not_found_at
         when excluded.prepay = 'none' and excluded.not_found_at is not null then excluded.not_found_at
         -- The deadline was moved since the first report.
@@ -51,8 +50,8 @@ set state = case
     end,
     payable_until = coalesce(payments.payable_until, excluded.payable_until),
     seen_at = coalesce(payments.seen_at, excluded.seen_at),
-    -- `ask_at` is the time of the sweep's next query. It is brought forward, because it may be a deadline that has moved since, or that is
-    -- long after the order's end.
+    -- `ask_at` is the time of the sweep's next query. It is brought forward, because it may still be set to the order's deadline, although
+    -- that deadline has moved or the order has ended long before it.
     ask_at = case
         when excluded.prepay = 'none' and excluded.not_found_at is not null then clock_timestamp() + $6 * interval '1 second'
         when exists (select from orders o where o.id = payments.order_id collate "default" and o.status::text = 'pending')

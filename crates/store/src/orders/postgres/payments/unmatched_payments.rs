@@ -3,7 +3,7 @@ use order::is_currency;
 
 use crate::{StoreError, UnmatchedPayment};
 
-/// Records money that cannot be credited.
+/// Stores money that cannot be credited to an order, as rows of `refunds` that wait for an operator.
 pub(crate) async fn record(client: &Client, payments: &[UnmatchedPayment]) -> Result<(), StoreError> {
     let texts = |of: fn(&UnmatchedPayment) -> &str| payments.iter().map(of).collect::<Vec<_>>();
     let ids = texts(|payment| payment.id.as_ref().map_or(&payment.trade_no, |id| id.as_str()));
@@ -12,6 +12,7 @@ pub(crate) async fn record(client: &Client, payments: &[UnmatchedPayment]) -> Re
     let clean = |text: &String| text.replace('\0', "\u{fffd}");
     let transactions: Vec<_> =
         payments.iter().map(|payment| payment.money.transaction_id.as_ref().map(clean)).collect();
+    // A negative amount or an invalid currency is stored as null, as if the gateway had reported no amount.
     let amounts = || {
         let is_valid = |money: &&order::Money| money.minor >= 0 && is_currency(&money.currency);
         payments.iter().map(move |payment| payment.money.amount.as_ref().filter(is_valid))

@@ -15,7 +15,7 @@ with unmatched as (
     from unnest($1::text[], $2::text[], $3::text[], $4::text[], $5::bigint[], $6::text[], $7::text[], $8::bytea[], $9::boolean[])
         as unmatched (id, gateway, trade_no, transaction_id, amount_minor, currency, problem, said, went_back)
 ),
--- The gateway is queried about these orders from now on.
+-- An existing order gets a row in `payments` for the trade, so that the gateway is queried before the order can close.
 payment as (
     insert into payments (order_id, gateway, trade_no, prepay)
     select unmatched.id, unmatched.gateway, unmatched.trade_no, 'created' from unmatched join orders o on o.id = unmatched.id

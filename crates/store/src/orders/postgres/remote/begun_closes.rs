@@ -5,6 +5,9 @@
 //! `begin` inserts a row before the shop is called, and `abandon` deletes it if the order stays open. Once the close is
 //! in Overdue's `orders`, `forget` deletes the row. If the shop can begin payments late, `finish` keeps it instead:
 //! `due_for_recheck` returns the order a minute later for one more load, and then `forget` deletes the row.
+//!
+//! After a crash, rows remain. `begun` returns them, so that the caller can record a close that it finds in the shop as
+//! Overdue's own. `forget_failed` and `forget_ended` delete them once their attempt cannot be running.
 
 use std::collections::HashMap;
 
@@ -15,13 +18,13 @@ use time::OffsetDateTime;
 use crate::sql::{bigint, order_ids};
 use crate::{CloseRequest, StoreError};
 
-/// Record of the closes that Overdue has begun in a shop that does not remember them itself.
+/// Table of the closes that Overdue has begun in a shop that does not remember them itself.
 #[derive(Clone)]
 pub struct BegunCloses {
     client: Client,
 }
 
-/// Attempt of a process to close orders.
+/// ID of one attempt to close orders, which `begin` creates.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Attempt(String);
 
@@ -38,7 +41,7 @@ pub struct BegunClose {
 const ATTEMPT_S: f64 = 30.0;
 
 impl BegunCloses {
-    /// Returns the record of this database.
+    /// Returns the table of this database.
     #[must_use]
     pub fn new(client: Client) -> Self {
         Self { client }
@@ -64,7 +67,8 @@ impl BegunCloses {
         self.change("delete from shop_closes where order_id = any($1) and attempt::text = $2", ids, &[&attempt.0]).await
     }
 
-    /// Notes that the closes of these orders are recorded. [`BegunCloses::due_for_recheck`] returns them later.
+    /// Marks the closes of these orders as stored in Overdue's `orders`, and keeps their rows.
+    /// [`BegunCloses::due_for_recheck`] returns them later.
     pub async fn finish(&self, ids: &[&OrderId]) -> Result<(), StoreError> {
         let finish = "update shop_closes set recorded_at = clock_timestamp() where order_id = any($1)";
         self.change(finish, ids, &[]).await
@@ -108,14 +112,16 @@ impl BegunCloses {
         Ok(begun)
     }
 
-    /// Deletes old attempts to close these orders, which are open or paid: none has succeeded.
+    /// Deletes the attempts to close these orders that are older than `ATTEMPT_S`. The caller passes orders that the
+    /// shop does not report as closed, so these attempts have failed.
     pub async fn forget_failed(&self, ids: &[&OrderId]) -> Result<(), StoreError> {
         let delete = "delete from shop_closes
                       where order_id = any($1) and begun_at < clock_timestamp() - $2 * interval '1 second'";
         self.change(delete, ids, &[&ATTEMPT_S]).await
     }
 
-    /// Deletes old attempts to close orders whose end is recorded.
+    /// Deletes the attempts that are older than `ATTEMPT_S` and whose order has ended in Overdue's `orders`. Rows that
+    /// `finish` has marked stay for their recheck.
     pub async fn forget_ended(&self) -> Result<(), StoreError> {
         let delete = "delete from shop_closes s using orders o
                       where o.id = s.order_id and o.status <> 'pending' and s.recorded_at is null
@@ -124,7 +130,7 @@ impl BegunCloses {
         Ok(())
     }
 
-    /// Checks that this user may use the record.
+    /// Checks that this user may write to the table.
     ///
     /// # Errors
     /// [`StoreError::Misconfigured`] names a missing right.

@@ -1,6 +1,6 @@
-//! Rows about remote orders. Payments, log, events and refunds of a remote order refer to its row, as they refer to an
-//! order of the database. The shop's service decides the status of the order; the row has the status up to which
-//! everything is recorded.
+//! Overdue's copy of remote orders, which are rows in its own table `orders`. Payments, log, events and refunds refer
+//! to such a row as they do for any other order. The shop decides the status of a remote order. The row may lag behind:
+//! it has the last status for which Overdue has written log and events.
 
 mod begun_closes;
 mod remote_order;
@@ -59,8 +59,8 @@ impl RemoteOrderTable {
         Ok(ids)
     }
 
-    /// Returns the orders that these payments may revive if the timeout has closed them. Pending ones count, because
-    /// they may close before the payment reaches the shop.
+    /// Returns the orders that accept these payments even if they are late, so that the payment revives the order after
+    /// a close. Pending orders are included, because they may close before the payment reaches the shop.
     pub async fn accepting_late(&self, payments: &[Payment]) -> Result<HashSet<OrderId>, StoreError> {
         let ids: Vec<&str> = payments.iter().map(|payment| payment.id.as_str()).collect();
         let paid_at: Vec<Option<OffsetDateTime>> = payments.iter().map(|payment| payment.receipt.paid_at).collect();
@@ -69,8 +69,8 @@ impl RemoteOrderTable {
         Ok(accepting.iter().filter_map(|id| OrderId::new(id).ok()).collect())
     }
 
-    /// Inserts and updates rows as the shop's service reports the orders. Existing rows keep their status, which
-    /// [`RemoteOrderTable::set_statuses`] changes.
+    /// Inserts and updates rows as the shop's service reports the orders. Without orders, the statement still runs, so
+    /// that `ready` can test it. Existing rows keep their status, which [`RemoteOrderTable::set_statuses`] changes.
     pub async fn upsert(&self, orders: &[RemoteOrder]) -> Result<(), StoreError> {
         if orders.is_empty() {
             return self.execute(UPSERT, &UpsertColumns::of(orders).parameters()).await;
@@ -81,8 +81,8 @@ impl RemoteOrderTable {
         Ok(())
     }
 
-    /// Changes the status of rows from the first to the second, as the shop's service reports it. Rows with another
-    /// status stay as they are. The log stores the reason.
+    /// Changes the status of rows as the shop's service reports it. Each entry has the order's ID, the status that its
+    /// row must still have, and the new status. Rows with another status stay as they are. The log stores the reason.
     pub async fn set_statuses(
         &self,
         orders: &[(OrderId, OrderStatus, OrderStatus)],
@@ -94,29 +94,31 @@ impl RemoteOrderTable {
         self.change_statuses(orders, reason).await
     }
 
-    /// Records payments. The shop has reported how each finds its order: pending (the payment pays it), cancelled (the
-    /// payment is late) or paid (by another payment). The row gets that status in the same transaction, so that no
-    /// other process can make it a different payment, for example by recording a close.
+    /// Records payments. Each comes with the status that its order had in the shop when the payment arrived: pending
+    /// (the payment pays the order), cancelled (the payment is late) or paid (another payment came first). The row gets
+    /// that status in the same transaction, because otherwise another process could record a close in between, and the
+    /// payment would be refunded as late.
     pub async fn record_payments(
         &self,
-        found: &[(&Payment, OrderStatus)],
+        payments: &[(&Payment, OrderStatus)],
         by: &Actor,
         trace: Option<&TraceParent>,
     ) -> StoreResult<PaymentOutcome> {
-        let statuses: FirstStatement<(&Payment, OrderStatus)> = (SET_STATUSES, |found| {
+        let statuses: FirstStatement<(&Payment, OrderStatus)> = (SET_STATUSES, |payments| {
             vec![
-                Box::new(found.iter().map(|(payment, _)| payment.id.as_str()).collect::<Vec<_>>()),
-                Box::new(found.iter().map(|(_, status)| status.as_str()).collect::<Vec<_>>()),
+                Box::new(payments.iter().map(|(payment, _)| payment.id.as_str()).collect::<Vec<_>>()),
+                Box::new(payments.iter().map(|(_, status)| status.as_str()).collect::<Vec<_>>()),
                 Box::new("status reported by the shop"),
-                Box::new(found.iter().map(|(payment, _)| &payment.receipt.transaction_id).collect::<Vec<_>>()),
-                Box::new(vec![None::<&str>; found.len()]),
+                Box::new(payments.iter().map(|(payment, _)| &payment.receipt.transaction_id).collect::<Vec<_>>()),
+                Box::new(vec![None::<&str>; payments.len()]),
             ]
         });
         let columns = pay::columns_of(by, trace, |(payment, _): &(&Payment, OrderStatus)| payment);
-        let paid = self.store.locks.run_after(Some(statuses), found, |(payment, _)| &payment.id, pay::PAY, columns);
+        let paid = self.store.locks.run_after(Some(statuses), payments, |(payment, _)| &payment.id, pay::PAY, columns);
         pay::reply(paid.await?)
     }
 
+    /// Runs the statement of `set_statuses`, even without orders, so that `ready` can test it.
     async fn change_statuses(
         &self,
         orders: &[(OrderId, OrderStatus, OrderStatus)],
@@ -172,7 +174,8 @@ impl RemoteOrderTable {
         self.execute(include_str!("record_paid_then_cancelled.sql"), columns).await
     }
 
-    /// Publishes an event for each of these payments, unless that was done before. The shop has not recorded them.
+    /// Writes the event `payment.unrecorded` for payments that a gateway has received and the shop has not recorded.
+    /// Each payment gets the event once.
     pub async fn announce_unrecorded(&self, payments: &[&Payment]) -> Result<(), StoreError> {
         if payments.is_empty() {
             return Ok(());

@@ -3,8 +3,8 @@
 -- $1: order IDs.
 -- $2: statuses.
 -- $3: reason for the log.
--- $4: transactions of payments that are recorded next, or null; for such an order, only a status that would prevent the
--- payment from being recorded changes.
+-- $4: for each order, the transaction of a payment that record_payments.sql records next, or null. With a transaction, the status changes
+-- only if record_payments.sql would otherwise judge the payment differently than the shop has.
 -- $5: status that each order must still have here, or null for any.
 --
 -- The setting `overdue.writes_log` keeps the trigger on `orders` from logging and arming the order as for a change by hand.
@@ -23,7 +23,7 @@ before as materialized (
 changed as (
     update orders o
     set status = before.reported,
-        -- The shop does not report the transaction of the other payment.
+        -- If another payment has paid the order, the shop does not report its transaction, so a placeholder is stored.
         transaction_id = case when before.reported = 'paid' and before.transaction_id is not null then 'another, as the shop says' end,
         paid_at = case before.reported when 'paid' then coalesce(o.paid_at, clock_timestamp()) end,
         closed_at = case before.reported when 'closed' then clock_timestamp() end
@@ -32,7 +32,8 @@ changed as (
       and case
           when before.transaction_id is null then before.status <> before.reported
           when before.reported = 'pending' then before.status <> 'pending' and o.transaction_id is distinct from before.transaction_id
-              -- The row of an order that was paid so long ago replaces one that was deleted, whose payment was announced.
+              -- A paid order that was due before `pruned_before` stays paid. Its first row was deleted as old and this one was created
+              -- anew, so its payment was announced before and must not be announced again.
               and (before.status = 'paid' and o.payment_deadline < (select pruned_before from order_policy where is_only)) is not true
           when before.reported = 'paid' then before.status = 'pending' or (before.status = 'paid' and o.transaction_id is null)
           else before.status = 'pending'

@@ -12,7 +12,7 @@ use super::{ORDERS_MAX, RemoteOrder, UPSERT, UpsertColumns};
 use crate::sql::bigint;
 use crate::{PageCursor, StoreError};
 
-/// Record of the search for orders in the tables of a shop: its position, and the orders that it has found.
+/// Stored state of the search for orders in the tables of a shop: its position, and the orders that it has found.
 #[derive(Clone)]
 pub struct ShopSearch {
     client: Client,
@@ -23,7 +23,8 @@ pub struct ShopSearch {
 pub struct SearchState {
     /// Position of the search for new orders. `None` before the first search.
     pub position: Option<String>,
-    /// Orders that were due before then and unknown to Overdue wait for a decision of the operator.
+    /// Time that separates old orders from others: an order that was due earlier and is unknown to Overdue stays open
+    /// until the operator runs `overdue order close-old`.
     pub old_before: Option<OffsetDateTime>,
     /// True if the shop's database has failed and not worked since.
     pub is_away: bool,
@@ -48,7 +49,7 @@ pub struct PendingOrder {
 }
 
 impl ShopSearch {
-    /// Returns the record of this database.
+    /// Returns the search whose state is in this database.
     #[must_use]
     pub fn new(client: Client) -> Self {
         Self { client }
@@ -60,7 +61,7 @@ impl ShopSearch {
         Ok(self.client.query_as(find, &[]).await?.pop().unwrap_or_default())
     }
 
-    /// Records that the shop's database fails, or works again.
+    /// Records the error with which the shop's database fails. `None` records that it works again.
     pub async fn record_outage(&self, problem: Option<&str>) -> Result<(), StoreError> {
         let record = "update order_book
                       set shop_problem = $1,
@@ -69,7 +70,7 @@ impl ShopSearch {
         Ok(self.client.execute(record, &[&problem]).await.map(drop)?)
     }
 
-    /// Returns the failure of the database with the shop's orders, or `None` if it works or there is none.
+    /// Returns the failure of the database with the shop's orders, or `None` if that database works or none is used.
     pub async fn outage(&self) -> Result<Option<ShopOutage>, StoreError> {
         let find = "select shop_away_since as since, coalesce(shop_problem, '') as problem
                     from order_book where shop_away_since is not null";
@@ -124,7 +125,8 @@ impl ShopSearch {
         Ok(known)
     }
 
-    /// Returns pending orders after this one, by their deadline, and the last of them if there may be more.
+    /// Returns a page of pending orders by ascending deadline, which starts after the cursor `after`. Also returns the
+    /// cursor for the next page, or `None` on the last page.
     pub async fn pending(
         &self,
         after: Option<&PageCursor>,

@@ -10,7 +10,8 @@ pub(super) const UPSERT: &str = include_str!("upsert_orders.sql");
 /// Maximum number of orders per call of `UPSERT`, whose time grows with orders times payments.
 pub(super) const ORDERS_MAX: usize = 256;
 
-/// Parameters of [`UPSERT`].
+/// Parameters of [`UPSERT`], in their order. The fields up to `created_at` have an element per order, and those from
+/// `payment_ids` on have an element per payment.
 #[derive(Default)]
 pub(super) struct UpsertColumns<'a> {
     ids: Vec<&'a str>,

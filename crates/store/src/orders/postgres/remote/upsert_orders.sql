@@ -14,8 +14,8 @@
 -- An order that has a row keeps its status, which set_statuses.sql changes. An order that the shop closed before it had
 -- a row is stored as cancelled, because Overdue did not close it.
 -- Rows that are up to date are neither changed nor locked. The others are locked as everywhere: orders first, by
--- ascending ID. The setting is local to the transaction, and keeps triggers from refusing payments as they would refuse
--- those of a checkout.
+-- ascending ID. The setting `overdue.keeps_attempt` makes the triggers on `payments` store the rows unchecked. Otherwise they would refuse
+-- payments of orders that have ended, as they do for a checkout.
 with setting as materialized (
     select set_config('overdue.keeps_attempt', 'on', true)
 ),
@@ -37,9 +37,10 @@ stored as (
     set amount_minor = excluded.amount_minor, currency = excluded.currency, payment_deadline = excluded.payment_deadline
     returning o.id
 ),
--- An order without a reported payment may be paid at the default gateway, under its ID. Without any row in `payments`
--- it counts as such everywhere. With other rows it needs one for the default gateway. If trade numbers there cannot be
--- like the ID, nobody can have paid that way.
+-- An order without a reported payment may be paid at the default gateway, with its ID as the trade number. If the order has no row in
+-- `payments`, all statements assume that payment, so no row is needed. If a pending order has other rows, the payment needs a row of its
+-- own. If the ID does not match the gateway's pattern for trade numbers, nobody can have paid that way, and the order gets a row with the
+-- gateway `none`.
 default_payment as (
     select report.id, case when report.id ~ coalesce(g.trade_nos, '') then g.name else 'none' end as gateway
     from report join gateways g on g.is_default
@@ -65,7 +66,8 @@ reported as (
     union all
     select id, gateway, id, 'attempted', null from default_payment
 ),
--- Payments that may have begun before the account at their gateway was replaced.
+-- A payment that may have begun before the merchant account of its gateway was replaced gets a second row, so that the old account (named
+-- `gateway@account`) is queried, too.
 at_replaced_account as (
     select r.id, g.name, r.number, 'attempted', r.begun_at
     from reported r
@@ -73,9 +75,9 @@ at_replaced_account as (
     join gateways g on starts_with(g.name, r.gateway || '@') and g.replaced_at > coalesce(r.begun_at, report.created_at, '-infinity')
     where r.prepay <> 'none'
 ),
--- Payments that are new or further than stored, and closed payments that may have been started again: their start is
--- later than the stored one, or the order has another deadline. Their gateways are queried. A payment at no gateway can
--- bring no money.
+-- The payments to write are new ones, those whose `prepay` has advanced beyond the stored one, and closed payments that may have been
+-- started again: their start is later than the stored one, or the order has another deadline. They become open, so that their gateways are
+-- queried. A payment with the gateway `none` is stored as closed, because it can bring no money.
 attempts as (
     select distinct on (report.id, paid.gateway, paid.number) report.*, paid.gateway, paid.number, paid.prepay, paid.begun_at
     from (select *, array_position(array['none', 'attempted', 'created'], prepay) as step

@@ -21,7 +21,8 @@ pub(crate) fn columns(
     columns_of(by, trace, is_closed_by_shop, |request: &CloseRequest| (&request.id, Some(request)))
 }
 
-/// As [`columns`], for items that have an order each, and its request if the order was loaded.
+/// As [`columns`], for items of any type. `order` returns an item's order ID and its request. The request is `None` if
+/// the order is closed without being loaded.
 pub(crate) fn columns_of<T>(
     by: &Actor,
     trace: Option<&TraceParent>,
@@ -68,7 +69,7 @@ fn payment_keys(payments: &[PaymentFacts]) -> Option<String> {
     (!payments.is_empty()).then(|| payments.iter().map(key).collect::<Vec<_>>().join("\u{1e}"))
 }
 
-/// Returns the name of a prepay in the table `payments`.
+/// Returns the value of the column `payments.prepay`, which is the shop's progress in creating the trade.
 pub(crate) fn prepay_name(prepay: Prepay) -> &'static str {
     match prepay {
         Prepay::None => "none",

@@ -29,8 +29,8 @@ request as (
     where (select agrees from clock)
 ),
 -- The guard: an order closes only if it is pending under its lock, has the deadline with which it was loaded or is due,
--- and has no payment that could still be made. Of an order that the shop has closed already ($11), only the status
--- counts: its deadline passed by the shop's clock.
+-- and has no payment that could still be made. If the shop has closed the order already ($11), only the status is checked, because the
+-- shop's clock has decided about the deadline.
 ended as (
     update orders o
     set status = 'closed', closed_at = greatest(clock_timestamp(), case when $11::boolean then request.deadline end)
@@ -40,7 +40,8 @@ ended as (
       -- flash sale for each ID.
       and (o.status::text || '') = 'pending'
       and ($11::boolean or (
-          -- Deadlines are cut as in load.sql. An order that may be held since a switch must be loaded first.
+          -- Deadlines are cut as in load.sql. An order that was not loaded does not close if it was due before the `held_before` of a
+          -- switch, because only load.sql finds out whether it is held.
           case when request.deadline is null then o.payment_deadline between
                   coalesce((select held_before from order_book where is_only and switched_at is not null), '-infinity')
                   and (select now from clock)
@@ -56,8 +57,8 @@ ended as (
                 and p.gateway || chr(31) || p.trade_no || chr(31) || p.prepay
                     <> all (string_to_array(coalesce(request.unpayable, ''), chr(30)))
               offset 0)
-          -- An order without a row in `payments` is paid at the default gateway, if there is one and trade numbers
-          -- there can be like its ID.
+          -- An order without a row in `payments` may be paid at the default gateway, if its ID matches that gateway's pattern for trade
+          -- numbers. It then closes only if $5 lists that trade.
           and (not (select exists (select from gateways where is_default))
                or exists (select from payments p where p.order_id = request.id offset 0)
                or not exists (
@@ -75,8 +76,8 @@ ended as (
     returning o.id, o.status, o.closed_at, o.amount_minor, o.currency, request.key as given_key, request.recheck_s, request.position,
         coalesce(request.deadline, greatest(least(o.payment_deadline, '9000-01-01Z'), '2000-01-01Z')) as deadline
 ),
--- Keys are those of `CloseRequest::idempotency_key`. The session's time zone is UTC, so a deadline in JSON ends with
--- `+00:00"`.
+-- An order that was not loaded gets its key here, in the format of `CloseRequest::idempotency_key`. The session's time zone is UTC, so a
+-- deadline in JSON ends with `+00:00"`. `substr` removes that and the opening quote.
 keyed as (
     select e.*, coalesce(given_key, 'payment-timeout:' || id || ':' || substr(json_deadline, 2, length(json_deadline) - 8) || 'Z') as key
     from (select ended.*, to_json(deadline)::text as json_deadline from ended offset 0) e
@@ -87,8 +88,8 @@ keyed as (
 closed as materialized (
     select keyed.*, not exists (select from idempotency_keys k where k.key = keyed.key offset 0) as is_first from keyed
 ),
--- Only the first close returns stock if `orders` is a view. For a table, `unreserved_orders` shows whether stock is
--- reserved.
+-- These are the orders whose stock is released. If `orders` is a view, only the first close of an order releases stock. If it is a table,
+-- every close does, and the part `lines` leaves out the orders that `unreserved_orders` lists as having no reserved stock.
 settled as (
     select * from closed
     where is_first or (select relkind in ('r', 'p') from pg_class where oid = 'orders'::regclass)
@@ -173,7 +174,7 @@ announced as (
           where c.is_first) c
     group by bytes_part, (position - 1) / (select greatest(least(256, 524288 / (1500 + 6 * octet_length($6 || $4))), 1))
 ),
--- The trades are queried once more later.
+-- An order with a value in $9 gets a new timeout, at which the worker queries its trades once more.
 armed as (
     insert into outbox (order_id, due_at, traceparent)
     select id, closed_at + recheck_s * interval '1 second', $10 from closed where recheck_s is not null

@@ -29,7 +29,10 @@ payment as (
         as payment (id, transaction_id, paid_at, key, gateway, trade_no, amount_minor, currency, refund_no, combined)
     where (select agrees from clock)
 ),
--- Each payment with its order, and with the other uses of its transaction.
+-- Each payment is joined with its order, and with the other uses of its transaction. The function `overdue_transaction_use` returns these:
+-- `is_counted` (it is recorded for another trade of the same order), `other_order` (an order that it pays already), `is_refunded` and
+-- `is_partly_returned`. `is_older` is true if the payment was made before the order was created, or before the time up to which old records
+-- were deleted.
 found as materialized (
     select payment.*, uses.*, o.status, o.transaction_id as order_transaction_id, o.paid_at as order_paid_at,
            coalesce(payment.paid_at < greatest(o.created_at - interval '5 seconds',
@@ -88,7 +91,8 @@ classified as materialized (
            end as first_verdict
     from found
 ),
--- The earliest payment gets the stock first. The setting keeps the trigger on `orders` from taking the change for one by hand.
+-- `overdue_lock_revivals` returns the closed orders that their late payments revive, and locks their stock. The earliest payment gets the
+-- stock first. The setting `overdue.writes_log` keeps the trigger on `orders` from logging the change as one made by hand.
 revivals as materialized (
     select overdue_lock_revivals($1::text[], array_agg(id order by paid_at, id), array_agg(paid_at order by paid_at, id)) as ids,
            set_config('overdue.writes_log', 'on', true)
@@ -174,8 +178,8 @@ late as (
     on conflict do nothing
     returning order_id, refund_no, gateway, transaction_id, amount_minor, currency, reason, created_at
 ),
--- A second payment waits for an operator if the gateway has confirmed it before the one that the shop has named or has seen
--- first. Now both are confirmed, so it is refunded.
+-- An earlier call may have left a second payment of the order as `disputed`, because no gateway had confirmed the payment with which the
+-- order was marked as paid. If this call confirms that first payment, the dispute is decided, and the second payment is refunded.
 decided as (
     update refunds r
     set refund_no = substr(r.refund_no, length('disputed-') + 1), state = 'requested', next_attempt_at = clock_timestamp(),
@@ -189,7 +193,7 @@ decided as (
                       where p.order_id = r.order_id and p.gateway = r.gateway and p.trade_no = r.trade_no and p.combined offset 0)
     returning r.order_id, r.refund_no, r.gateway, r.transaction_id, r.amount_minor, r.currency, r.reason, r.updated_at as created_at
 ),
--- Events name the gateway without an account that was replaced.
+-- Events name the gateway without the suffix `@account`, which its rows get when the merchant account is replaced.
 events as (
     select e.order_id, e.due_at, e.traceparent, e.event, e.event_id,
            case when p.is_revived then (e.data::jsonb || '{"revived": true}')::json else e.data end as data
@@ -234,11 +238,13 @@ for_operator as (
     where verdict in ('disputed', 'older', 'shared')
     on conflict do nothing
 ),
+-- The trades are stored as paid.
 noted as (
     insert into payments (order_id, gateway, trade_no, state, transaction_id, paid_at, combined)
     select id, gateway, trade_no, 'paid', transaction_id, paid_at, combined from judged
     where verdict not in ('shared', 'returned') and not is_counted
-      -- A payment that has not paid its order is refunded when the order ends.
+      -- A payment that should have paid its order, but whose update changed no row, is not stored as paid. Its trade stays open, so that
+      -- the payment is found again, and refunded if the order has ended by then.
       and (verdict not in ('due', 'revived') or id in (select id from settled))
     on conflict (order_id, gateway, trade_no) do update
     set state = 'paid', transaction_id = excluded.transaction_id, paid_at = excluded.paid_at, combined = excluded.combined
