@@ -108,7 +108,7 @@ bench-more: ## measure slow parts: hot SKU, paid orders, partitions, old orders,
 bench-alternatives: ## measure other ways to close orders, and caches (half an hour; installs redis-server)
 	@$(BENCH) --only alternatives,hops,reads --out bench/results/alternatives
 
-bench-quick: ## measure the main parts in three minutes
+bench-quick: ## measure the main parts in six minutes
 	@$(BENCH) --quick
 
 # Clippy runs twice, because --all-targets skips the tests that have `test = false`.

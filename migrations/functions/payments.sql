@@ -41,8 +41,12 @@ begin
 end
 $$;
 
--- Completes a row of payments, and refuses one that would let a customer pay for an order that has ended. It is a trigger before each
--- insert and update. A payment begins (`begins`) when its row gets `attempted` for the first time, or when a closed row is opened again.
+-- Fills in `trade_no` and `ask_at` before each insert and update. It refuses a payment for an order that has ended (OV001) or has the
+-- amount 0 (OV002), and one whose trade number (OV003) or currency (OV005) the gateway does not accept.
+--
+-- A payment begins (`begins`) when its row gets `attempted` for the first time, or when a closed row is opened again. That, or another
+-- trade number, resets what the gateway has reported: when it first showed the trade (`seen_at`), when it first had no such trade
+-- (`not_found_at`), and until when such a trade may still appear (`payable_until`).
 create or replace function overdue_payment_written() returns trigger language plpgsql security definer as $$
 declare
     -- A variable has no collation of its own, so the index of a shop's own table is used.
@@ -168,13 +172,16 @@ create or replace function overdue_next_query(begun_at timestamptz) returns time
     select clock_timestamp() + least(greatest((clock_timestamp() - begun_at) / 4, interval '5 seconds'), interval '6 hours')
 $$;
 
--- Returns how the transaction of a payment is used already:
+-- Returns whether a gateway's transaction ID is already recorded for another trade, or refunded:
 --
 -- is_counted: it is recorded for another trade of the same order, such as for a part of a combined payment.
 -- other_order: order of another trade that it pays.
--- is_partly_returned: a part of it was refunded by hand, as the gateway has reported once. Alipay's answers to queries do not show that,
--- so an operator decides.
+-- is_partly_returned: a part of it was refunded by hand, according to an earlier report of the gateway (`went_back`). Alipay's answers to
+-- queries do not show that, so an operator decides.
 -- is_refunded: it is refunded, also under the gateway's name from before its account was replaced.
+--
+-- A replaced account has the name `gateway@account`. Rows of `refunds` with the numbers `unplaced-…` (money that fits no order) and
+-- `shared-…` (the transaction of another trade) are no refunds, but cases for an operator.
 --
 -- PostgreSQL inlines this function, because it has no settings. It therefore reads the snapshot of the calling statement.
 create or replace function overdue_transaction_use(

@@ -66,7 +66,7 @@ mod tests {
     use super::*;
 
     /// Checksum of each revision, beginning with the first.
-    const CHECKSUMS: [&str; REVISION as usize] = ["f5cd74892f9e0464"];
+    const CHECKSUMS: [&str; REVISION as usize] = ["c30e0456c20f31bd"];
 
     #[test]
     fn a_change_of_the_functions_has_a_new_revision() {

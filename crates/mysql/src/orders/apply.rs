@@ -1,5 +1,6 @@
-//! Runs the statements of a shop file for a close or a payment. A settlement is the `set` for the orders' own rows, and
-//! its steps. A step queries rows, such as order items, and runs its changes, such as a stock update, for each.
+//! Runs the statements of a shop file for a close or a payment. In that file, `waiting` and `paid` are conditions on
+//! an order, and `set` is the update of its row. A settlement is this update and further steps. A step queries rows,
+//! such as order items, and runs its changes, such as a stock update, for each.
 
 use std::time::Instant;
 
@@ -78,6 +79,7 @@ pub(crate) async fn apply(
     runner: &mut impl ChangeRunner,
 ) -> Result<(), ShopError> {
     let orders: Vec<Value> = ids.iter().filter_map(|id| columns.id(id)).collect();
+    // The last ID is repeated up to a power of two, so that few prepared statements are needed.
     let padded = padded(orders.clone());
     let mut steps = Vec::with_capacity(settlement.steps.len());
     for (position, step) in settlement.steps.iter().enumerate() {
@@ -97,6 +99,7 @@ pub(crate) async fn apply(
         steps.push((step, rows));
     }
     let now = Instant::now();
+    // The call fails early if a step needs a row, such as a SKU's stock, that a recent close found locked for long.
     held_rows.check(connection, file, &steps, now).await?;
     runner.locking().lock_rows(connection, file, &steps, held_rows).await?;
     let matched = runner.run(connection, &settlement.set, &Values { orders: &padded, row: payment }).await?;

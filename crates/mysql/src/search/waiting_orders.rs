@@ -1,5 +1,8 @@
-//! Finds waiting orders for the search in the crate `remote`: in the whole table, which is read in parts by ID, or
-//! among given IDs.
+//! Finds unpaid orders, which meet the shop file's condition `waiting`, for the search in the crate `remote`: in the
+//! whole table, which is read in parts by ID, or among given IDs.
+//!
+//! One bad row can fail a whole query, for example by a discount above an unsigned price. Then only the IDs are read,
+//! and loading the orders later finds that row.
 
 use std::collections::HashSet;
 
@@ -32,7 +35,7 @@ impl TablePart {
 }
 
 impl ShopDatabase {
-    /// Returns the waiting orders of a part of the table: of the first part, or of that after another one.
+    /// Returns the waiting orders of the part of the table after `previous`, or of the first part.
     pub async fn waiting_after(&self, previous: Option<&TablePart>) -> Result<TablePart, ShopError> {
         let result = self.part_after(previous, select_orders).await;
         if is_fault_of_row(&result) { self.part_after(previous, select_ids).await } else { result }

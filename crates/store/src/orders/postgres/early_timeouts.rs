@@ -1,3 +1,6 @@
+//! Timeouts whose messages left their lane too early, for example because a RabbitMQ policy limits the lane. They wait
+//! in the outbox, because the same lane would return them at once.
+
 use database::{Client, ServerTime};
 use time::OffsetDateTime;
 use trace::TraceParent;
@@ -6,7 +9,8 @@ use crate::sql::{DatabaseClock, agreeing_array};
 use crate::{EarlyTimeout, StoreError};
 
 /// Puts timeouts back into the outbox, and returns the database's time. Each row is written as if a relay had claimed
-/// it until the end of its `wait`, so that no relay publishes it earlier.
+/// it until the end of its `wait`, so that no relay publishes it earlier. The call fails without a change if the
+/// clocks of the database and of this process differ.
 pub(super) async fn return_to_outbox(
     client: &Client,
     clock: &DatabaseClock,
