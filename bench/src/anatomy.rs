@@ -155,6 +155,8 @@ async fn close(servers: &Servers, count: u32, without: &Without) -> Result<f64> 
         let rows = client.within(async |client| {
             let (lock, close) = (client.prepare_cached(lock).await?, client.prepare_cached(&close).await?);
             let transaction = client.transaction().await?;
+            // The worker sets this, too. Without it, a trigger takes the release of stock for the shop's own SQL.
+            transaction.batch_execute("set local overdue.agreeing_times = '{-infinity, infinity}'").await?;
             if !matches!(without, Without::Lock) {
                 transaction.execute(&lock, &[&ids]).await?;
             }
