@@ -118,7 +118,7 @@ async fn items_behind_views_are_found_by_their_index() {
     let store = store::PostgresStore::new(client.clone());
     let close =
         async { store::OrderStore::close_due(&store, &[closed], &Actor::on_timeout("test"), None).await.unwrap() };
-    let (rows, entries) = tests::read_by(&world, &client, "items", close).await;
+    let (rows, entries) = tests::read_by(&client, "items", close).await;
     assert!(rows + entries < 100, "{rows} rows, {entries} entries");
     world.pay(&paid, None).await.unwrap();
     for event in ["order.closed", "order.paid"] {

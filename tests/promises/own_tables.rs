@@ -54,13 +54,11 @@ async fn they_are_searched_by_their_index() {
         let world = world_over(number).await;
         let id = order(&world, "842317", 3600).await;
         let mut transaction = world.pool.begin().await.unwrap();
-        sqlx::query("insert into payments (order_id, gateway) values ($1, 'wechat')")
-            .bind(id.as_str())
-            .execute(&mut *transaction)
-            .await
-            .unwrap();
-        let read = "select seq_tup_read from pg_stat_xact_user_tables where schemaname = 'shop' and relname = 'orders'";
-        let read: i64 = sqlx::query_scalar(read).fetch_one(&mut *transaction).await.unwrap();
+        let begin_payment = async |connection: &mut sqlx::PgConnection| {
+            let insert = sqlx::query("insert into payments (order_id, gateway) values ($1, 'wechat')");
+            insert.bind(id.as_str()).execute(connection).await.unwrap();
+        };
+        let read = tests::scanned_by(&mut transaction, "shop.orders", begin_payment).await;
         assert_eq!(read, 0, "{number}: a payment that begins looks its order up");
         transaction.commit().await.unwrap();
         for (name, arguments) in

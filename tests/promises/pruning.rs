@@ -191,7 +191,7 @@ async fn deleting_does_not_read_the_pending_orders_for_each_old_one() {
         .await;
     let client = world.client(1, database::Purpose::Settle);
     let mut pruning = ::store::Pruning::begin(&client, Duration::from_hours(24), false).await.unwrap();
-    let (rows, entries) = tests::read_by(&world, &client, "orders", pruning.next_page()).await;
+    let (rows, entries) = tests::read_by(&client, "orders", pruning.next_page()).await;
     assert!(pruning.report().rows["orders"] > 0 && rows + entries < 1000, "{rows} rows and {entries} entries");
     world.close().await;
 }

@@ -226,7 +226,7 @@ async fn orders_behind_views_get_theirs_without_a_scan() {
         .await;
     let client = world.client(1, Purpose::Settle);
     let reminders = Reminders::new(client.clone());
-    let (rows, entries) = tests::read_by(&world, &client, "orders", step(&reminders)).await;
+    let (rows, entries) = tests::read_by(&client, "orders", step(&reminders)).await;
     assert!(rows + entries < 15_000, "{rows} rows and {entries} entries of 21,502 orders");
     assert_eq!(reminded(&world).await.len(), 1501);
     // No trigger reports these deadlines.

@@ -31,7 +31,7 @@ async fn recording_a_new_order_does_not_read_those_that_wait() {
     let mut reads = Vec::new();
     for (number, table) in (1000..).zip(["orders", "payments"]) {
         let record = async { search.record(&[order(number)], None).await.unwrap() };
-        let (rows, entries) = read_by(&world, &client, table, record).await;
+        let (rows, entries) = read_by(&client, table, record).await;
         reads.push((table, rows + entries));
     }
     assert!(reads.iter().all(|(_, rows)| *rows < 100), "{reads:?}");

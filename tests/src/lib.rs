@@ -46,6 +46,6 @@ pub use repository::{read, repository, shop_tables, sql_files};
 pub use resolver::use_own_resolver;
 pub use servers::{env, management, put_servers_back, set_consumer_timeout, use_servers, with_servers_put_back};
 pub use shop_service::{Fault, SHOP_KEY, ShopOrder, ShopService};
-pub use table_reads::read_by;
+pub use table_reads::{read_by, reads, scanned_by};
 pub use watch::WatchReport;
 pub use world::{Gate, Roles, World};

@@ -93,16 +93,11 @@ async fn the_timers_of_a_subject_are_found_by_their_index_whatever_the_statistic
              select 'old', n::text, now(), 'fired', now() from generate_series(1, 20000) n; analyze timers",
         )
         .await;
-    let mut connection = world.connection().await;
-    sqlx::query("set plan_cache_mode = force_generic_plan").execute(&mut *connection).await.unwrap();
+    let mut transaction = world.pool.begin().await.unwrap();
+    sqlx::query("set local plan_cache_mode = force_generic_plan").execute(&mut *transaction).await.unwrap();
     let filter = outbox::TimerFilter { subject: Some("7".to_owned()), ..Default::default() };
-    let scans =
-        async || world.number("select coalesce(seq_scan, 0) from pg_stat_user_tables where relname = 'timers'").await;
-    sqlx::query("select pg_stat_force_next_flush()").execute(&mut *connection).await.unwrap();
-    let before = scans().await;
-    assert_eq!(outbox::timers(&mut connection, &filter, 10).await.unwrap().len(), 1);
-    sqlx::query("select pg_stat_force_next_flush()").execute(&mut *connection).await.unwrap();
-    assert_eq!(scans().await, before, "all timers were read");
-    drop(connection);
+    let find = async |connection: &mut _| assert_eq!(outbox::timers(connection, &filter, 10).await.unwrap().len(), 1);
+    assert_eq!(tests::scanned_by(&mut transaction, "timers", find).await, 0);
+    drop(transaction);
     world.close().await;
 }

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use database::Purpose;
 use store::{OperatorActions, OrderStore, ParkedTable, PostgresStore, Processes, StoppedEndpoints};
-use tests::{World, read_by};
+use tests::{World, read_by, reads};
 
 use super::browser::all;
 use crate::console::stage::Stage;
@@ -57,12 +57,16 @@ async fn furnish(world: &World) {
 async fn no_page_counts_to_the_end_or_reads_a_table_as_a_whole() {
     let world = World::new().await;
     furnish(&world).await;
+    let client = world.client(1, Purpose::Shop);
+    let read_without_index = async || {
+        let mut rows = Vec::new();
+        for table in ["orders", "parked", "order_trail", "operator_actions", "refunds"] {
+            rows.push((table, reads(&client, table).await.0));
+        }
+        rows
+    };
+    let before = read_without_index().await;
     let stage = Stage::with(&world, &["run", "--only", "console"], &[]).await;
-    let read = "select coalesce(sum(seq_tup_read), 0)::bigint from pg_stat_user_tables
-                where relname in ('orders', 'parked', 'order_trail', 'operator_actions', 'refunds')";
-    // The figures of a connection are told to the others when it has been idle for a moment: those of the start, too.
-    tokio::time::sleep(Duration::from_secs(2)).await;
-    let before = world.number(read).await;
     assert!(stage.page("/console").await.contains("10,000 or more"), "it says that it has not counted to the end");
     let pages = [
         "/console",
@@ -91,38 +95,31 @@ async fn no_page_counts_to_the_end_or_reads_a_table_as_a_whole() {
         took.sort();
         println!("{path:<70} {:>8.1} ms median {:>8.1} ms worst", ms(took[5]), ms(took[9]));
     }
-    tokio::time::sleep(Duration::from_secs(2)).await;
-    assert_eq!(world.number(read).await - before, 0, "rows that were read without an index");
+    stage.end().await;
+    assert_eq!(read_without_index().await, before);
     // Nor is an index read to its end.
-    let client = world.client(1, Purpose::Shop);
     let parked = ParkedTable::new(client.clone());
-    let (rows, entries) = read_by(&world, &client, "parked", parked.groups_up_to(1_000)).await;
+    let (rows, entries) = read_by(&client, "parked", parked.groups_up_to(1_000)).await;
     assert!(rows == 0 && (5_000..6_000).contains(&entries), "five reasons, each to its bound: {entries}");
-    let (rows, entries) = read_by(&world, &client, "orders", store::overview(&client)).await;
+    let (rows, entries) = read_by(&client, "orders", store::overview(&client)).await;
     assert!(rows == 0 && (10_001..30_100).contains(&entries), "three counts, each to its bound: {entries}");
     // What the sweep asks gateways about is found by its time. These are all in the future.
     let settle = world.client(1, Purpose::Settle);
     let store = PostgresStore::new(settle.clone());
-    let (rows, entries) = read_by(&world, &settle, "payments", store.ended_with_open_payments(100)).await;
+    let (rows, entries) = read_by(&settle, "payments", store.ended_with_open_payments(100)).await;
     assert!(rows == 0 && entries < 100, "{rows} {entries}");
     // What is too old of the trail is found by its age, and the rest is not read for it.
     let old = "select count(*) from order_trail where at < now() - interval '7 days'";
-    // Counted by this connection, so that it reports its own reads before the next measurement.
-    let count = async {
-        let row = settle.within(async |client| client.query_one(old, &[]).await).await.unwrap();
-        assert!(row.get::<_, i64>(0) > 10_000, "more than are deleted together");
-    };
-    read_by(&world, &settle, "order_trail", count).await;
+    assert!(world.number(old).await > 10_000, "more than are deleted together");
     let mut may_be_more = true;
     while may_be_more {
         let tidy = async { may_be_more = store::delete_old_steps(&settle).await.unwrap() };
-        let (rows, entries) = read_by(&world, &settle, "order_trail", tidy).await;
+        let (rows, entries) = read_by(&settle, "order_trail", tidy).await;
         // Those that are deleted, twice, and once more those that were deleted just before.
         assert!(rows == 0 && entries <= 30_100, "{rows} {entries}");
     }
     assert_eq!(world.number(old).await, 0);
     snapshot(&world).await;
-    stage.end().await;
     world.close().await;
 }
 
