@@ -126,7 +126,7 @@ async fn a_customer_who_takes_the_last_piece_meanwhile_keeps_it() {
     let id = closed_order(&world, &[("tea", 1)]).await;
     let mut checkout = world.pool.begin().await.unwrap();
     let new = world.new_order(&[("tea", 1)], Duration::from_hours(1));
-    shop::create_in(&mut checkout, &new, &OrderOptions::default()).await.unwrap();
+    shop::create_in(&mut checkout, &new).await.unwrap();
     let commit = async {
         eventually("the payment waits for the stock", async || world.waiting_for_locks().await > 0).await;
         checkout.commit().await.unwrap();

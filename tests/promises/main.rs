@@ -45,6 +45,7 @@ mod races;
 mod readiness;
 mod refunds;
 mod relaying;
+mod released_rust;
 mod reminders;
 mod remote_orders;
 mod remote_payments;

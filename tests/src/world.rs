@@ -389,9 +389,7 @@ impl World {
     /// If it cannot be created.
     pub async fn create_overdue(&self, new: &NewOrder) -> Order {
         let mut transaction = self.pool.begin().await.expect("a transaction");
-        let order = shop::create_in(&mut transaction, new, &shop::OrderOptions::default())
-            .await
-            .expect("the order can be created");
+        let order = shop::create_in(&mut transaction, new).await.expect("the order can be created");
         let moved = "update orders set payment_deadline = clock_timestamp() - interval '1 second' where id = $1
                      returning payment_deadline";
         let moved = sqlx::query_scalar(moved).bind(order.id.as_str()).fetch_one(&mut *transaction);

@@ -38,7 +38,7 @@ pub(crate) async fn create(
         }
         let options = order.options().map_err(|why| Problem::new(ProblemKind::InvalidOrder, why))?;
         let new = order.into_new(id);
-        let create = async |connection: &mut PgConnection| Ok(shop::create_in(connection, &new, &options).await?);
+        let create = async |connection: &mut PgConnection| Ok(shop::create_with_in(connection, &new, &options).await?);
         in_transaction(&service.pool, request.as_ref(), create).await?;
         Ok(JsonResponse::new(StatusCode::CREATED, &load(&service, &new.id).await?))
     })
@@ -82,7 +82,7 @@ pub(crate) async fn cancel(request: ChangeRequest) -> Result<Response, Problem> 
 pub(crate) async fn accept_payment(request: ChangeRequest) -> Result<Response, Problem> {
     let (decision, rest_minor) = decision(&request.body)?;
     let accept = async |connection: &mut PgConnection| {
-        Ok(shop::accept_payment_in(connection, &request.id, &decision, rest_minor).await?)
+        Ok(shop::accept_rest_in(connection, &request.id, &decision, rest_minor).await?)
     };
     request.apply("accept-payment", accept).await
 }
@@ -125,7 +125,8 @@ pub(crate) async fn extend(request: ChangeRequest) -> Result<Response, Problem> 
         let to: Deadline = body.payment_deadline.parse().map_err(invalid)?;
         let operator = operator(body.operator_type.clone(), body.operator.clone())?;
         let reason = text("reason", body.reason.clone().unwrap_or_else(|| "no reason given".to_owned()))?;
-        Ok(shop::extend_in(connection, &request.id, to, &reason, operator.as_ref()).await?)
+        shop::extend_in(connection, &request.id, to, &reason, operator.as_ref()).await?;
+        Ok(())
     };
     request.apply("extend", extend).await
 }

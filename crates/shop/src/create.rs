@@ -54,17 +54,26 @@ pub async fn create_with(
     options: &OrderOptions,
 ) -> Result<Order, OrderError> {
     let mut transaction = connection.begin().await?;
-    let order = create_in(&mut transaction, new, options).await?;
+    let order = create_with_in(&mut transaction, new, options).await?;
     transaction.commit().await?;
     Ok(order)
 }
 
-/// Creates an order in the caller's transaction.
-pub async fn create_in(
+/// As [`create_with`], in the caller's transaction.
+pub async fn create_with_in(
     transaction: &mut PgConnection,
     new: &NewOrder,
     options: &OrderOptions,
 ) -> Result<Order, OrderError> {
+    let order = create_in(transaction, new).await?;
+    if *options != OrderOptions::default() {
+        set_options(transaction, &new.id, options).await?;
+    }
+    Ok(order)
+}
+
+/// Creates an order in the caller's transaction.
+pub async fn create_in(transaction: &mut PgConnection, new: &NewOrder) -> Result<Order, OrderError> {
     let quantities = quantities(&new.items)?;
     if new.amount_minor < 0 || !is_currency(&new.currency) {
         return Err(OrderError::BadAmount);
@@ -90,9 +99,6 @@ pub async fn create_in(
         None => check_currency(transaction, new).await?,
     }
     arm(transaction, &new.id, deadline).await?;
-    if *options != OrderOptions::default() {
-        set_options(transaction, &new.id, options).await?;
-    }
     Ok(Order { id: new.id.clone(), status: OrderStatus::Pending, deadline })
 }
 

@@ -14,8 +14,8 @@ use crate::log::{log, suppress_log_trigger};
 /// Longest time that a customer may have to pay: ten years.
 const PAYMENT_TIMEOUT_MAX: Duration = Duration::from_hours(24 * 3653);
 
-/// Moves the deadline to a later time, in the caller's transaction. The message that arrives at the old deadline is
-/// forwarded to the new one.
+/// Moves the deadline to a later time, in the caller's transaction, and returns the new deadline. The message that
+/// arrives at the old deadline is forwarded to the new one.
 ///
 /// # Errors
 /// [`OrderError::NotLater`], [`OrderError::BadTimeout`] (more than ten years), [`OrderError::NotPending`],
@@ -27,7 +27,7 @@ pub async fn extend_in(
     to: Deadline,
     reason: &str,
     operator: Option<&Operator>,
-) -> Result<(), OrderError> {
+) -> Result<Deadline, OrderError> {
     let (deadline, now) = lock_pending(transaction, id).await?;
     if deadline.is_past(now) {
         return Err(OrderError::Overdue { id: id.clone(), deadline });
@@ -38,7 +38,8 @@ pub async fn extend_in(
     if to.remaining(now) > PAYMENT_TIMEOUT_MAX {
         return Err(OrderError::BadTimeout);
     }
-    move_deadline(transaction, id, to, &format!("extended from {deadline} to {to}: {reason}"), operator).await
+    move_deadline(transaction, id, to, &format!("extended from {deadline} to {to}: {reason}"), operator).await?;
+    Ok(to)
 }
 
 /// Moves the deadline to a later time, in a transaction of its own.
@@ -48,10 +49,11 @@ pub async fn extend(
     to: Deadline,
     reason: &str,
     operator: Option<&Operator>,
-) -> Result<(), OrderError> {
+) -> Result<Deadline, OrderError> {
     let mut transaction = connection.begin().await?;
-    extend_in(&mut transaction, id, to, reason, operator).await?;
-    Ok(transaction.commit().await?)
+    let deadline = extend_in(&mut transaction, id, to, reason, operator).await?;
+    transaction.commit().await?;
+    Ok(deadline)
 }
 
 /// Makes an order due at once, in a transaction of its own.

@@ -24,12 +24,14 @@ mod trade;
 mod view;
 
 pub use cancel::{cancel, cancel_in};
-pub use create::{NewOrder, Order, create, create_in, create_with};
+pub use create::{NewOrder, Order, create, create_in, create_with, create_with_in};
 pub use deadline::{extend, extend_in, make_due, make_due_in};
 pub use error::OrderError;
 pub use options::{OrderOptions, set_options};
 pub use pay::{pay, pay_in};
-pub use payment_decision::{PaymentDecision, accept_payment, accept_payment_in, return_payment, return_payment_in};
+pub use payment_decision::{
+    PaymentDecision, accept_payment, accept_payment_in, accept_rest, accept_rest_in, return_payment, return_payment_in,
+};
 pub use reopen::reopen;
 pub use requests::{Change, Claim, Request, abandon_request, claim_request, delete_old_requests, finish_request};
 pub use search::{OrderLine, orders_like, overdue_orders};
@@ -39,4 +41,4 @@ pub use stock::{Stock, add_stock, stock};
 pub use summary::{Counts, Lateness, Summary, TimerSummary, counts, revived, summary, timer_summary};
 pub use timeline::timeline;
 pub use trade::{begin_prepay, expect_payment, prepay_created, write_off_trades};
-pub use view::{Item, LogEntry, OrderView, PaymentView, TimelineEntry};
+pub use view::{Item, LogRow, OrderView, PaymentView, TimelineEntry};

@@ -4,7 +4,7 @@ use order::{Operator, OrderId, OrderStatus};
 use sqlx::PgConnection;
 use time::OffsetDateTime;
 
-use crate::LogEntry;
+use crate::LogRow;
 
 /// Name of this service as the actor of changes.
 pub(crate) const ACTOR: &str = "order-service";
@@ -41,8 +41,8 @@ pub(crate) async fn suppress_log_trigger(transaction: &mut PgConnection) -> Resu
 }
 
 /// Row of `order_log`: `at`, both statuses, `reason`, `actor`, `operator_type`, `operator`.
-pub(crate) type LogRow = (OffsetDateTime, Option<String>, String, String, String, Option<String>, Option<String>);
+pub(crate) type LogTuple = (OffsetDateTime, Option<String>, String, String, String, Option<String>, Option<String>);
 
-pub(crate) fn log_entry((at, from, to, reason, actor, operator_type, operator): LogRow) -> LogEntry {
-    LogEntry { at, from, to, reason, actor, operator_type, operator }
+pub(crate) fn log_row((at, from_status, to_status, reason, actor, operator_type, operator): LogTuple) -> LogRow {
+    LogRow { at, from_status, to_status, reason, actor, operator_type, operator }
 }

@@ -46,26 +46,45 @@ pub struct PaymentDecision {
 
 /// Accepts a payment for its order, whatever its amount, also after the deadline. The stock is sold.
 ///
-/// If a part was refunded at the gateway, the rest is accepted. `rest_minor` is that rest, in the smallest unit of the
-/// currency; `None` stands for the amount that the gateway has reported. WeChat Pay does not report how much it has
-/// refunded.
-///
 /// # Errors
 /// [`OrderError::NoWaitingPayment`], [`OrderError::SeveralWaitingPayments`], [`OrderError::NotPending`] (return the
-/// payment instead), [`OrderError::BadAmount`] or [`OrderError::Unknown`].
+/// payment instead) or [`OrderError::Unknown`].
 pub async fn accept_payment(
+    connection: &mut PgConnection,
+    id: &OrderId,
+    decision: &PaymentDecision,
+) -> Result<(), OrderError> {
+    accept_rest(connection, id, decision, None).await
+}
+
+/// Accepts a payment in the caller's transaction.
+pub async fn accept_payment_in(
+    transaction: &mut PgConnection,
+    id: &OrderId,
+    decision: &PaymentDecision,
+) -> Result<(), OrderError> {
+    accept_rest_in(transaction, id, decision, None).await
+}
+
+/// As [`accept_payment`], for a payment of which the gateway may have refunded a part. `rest_minor` is the rest, in the
+/// smallest unit of the currency; `None` stands for the amount that the gateway has reported. WeChat Pay does not
+/// report how much it has refunded.
+///
+/// # Errors
+/// [`OrderError::BadAmount`], or the errors of [`accept_payment`].
+pub async fn accept_rest(
     connection: &mut PgConnection,
     id: &OrderId,
     decision: &PaymentDecision,
     rest_minor: Option<i64>,
 ) -> Result<(), OrderError> {
     let mut transaction = connection.begin().await?;
-    accept_payment_in(&mut transaction, id, decision, rest_minor).await?;
+    accept_rest_in(&mut transaction, id, decision, rest_minor).await?;
     Ok(transaction.commit().await?)
 }
 
-/// Accepts a payment in the caller's transaction.
-pub async fn accept_payment_in(
+/// As [`accept_rest`], in the caller's transaction.
+pub async fn accept_rest_in(
     transaction: &mut PgConnection,
     id: &OrderId,
     decision: &PaymentDecision,

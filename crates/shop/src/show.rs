@@ -2,7 +2,7 @@ use order::OrderId;
 use sqlx::{PgConnection, Row};
 use time::OffsetDateTime;
 
-use crate::log::{LogRow, log_entry};
+use crate::log::{LogTuple, log_row};
 use crate::{Item, OrderError, OrderView, PaymentView};
 
 /// Reads an order with everything that belongs to it in one statement, so that all parts are from the same moment.
@@ -11,12 +11,12 @@ const SHOW: &str = "
     select coalesce(status::text, '') as status, coalesce(amount_minor, 0)::bigint as amount_minor,
            coalesce(currency::text, '') as currency,
            -- Times of infinity, which a shop's own table may have, are cut: Rust's clock types cannot hold them.
-           case when payment_deadline is not null
-                then greatest(least(payment_deadline, '9000-01-01Z'), '2000-01-01Z') end as payment_deadline,
+           greatest(least(payment_deadline, '9000-01-01Z'), '2000-01-01Z') as payment_deadline,
+           payment_deadline is not null as has_deadline,
            coalesce(status = 'pending' and payment_deadline <= clock_timestamp(), false) as overdue,
            coalesce(created_at, '2000-01-01Z') as created_at, paid_at, closed_at, transaction_id::text,
            array(select row (p.gateway::text, p.trade_no::text, p.prepay::text, p.state::text, p.transaction_id::text,
-                             greatest(least(p.created_at, '9000-01-01Z'), '2000-01-01Z'), p.ask_at,
+                             greatest(least(p.created_at, '9000-01-01Z'), '2000-01-01Z'), p.paid_at, p.ask_at,
                              (select r.state::text from refunds r
                               where r.order_id = p.order_id and r.gateway = p.gateway and r.trade_no = p.trade_no
                               order by r.created_at limit 1))
@@ -50,13 +50,14 @@ pub async fn show(connection: &mut PgConnection, id: &OrderId) -> Result<OrderVi
     };
     let payments: Vec<PaymentRow> = row.try_get("payments")?;
     let items: Vec<(String, i64)> = row.try_get("items")?;
-    let log: Vec<LogRow> = row.try_get("log")?;
+    let log: Vec<LogTuple> = row.try_get("log")?;
     Ok(OrderView {
-        id: id.to_string(),
+        id: id.clone(),
         status: row.try_get("status")?,
         amount_minor: row.try_get("amount_minor")?,
         currency: row.try_get("currency")?,
         payment_deadline: row.try_get("payment_deadline")?,
+        has_deadline: row.try_get("has_deadline")?,
         overdue: row.try_get("overdue")?,
         created_at: row.try_get("created_at")?,
         paid_at: row.try_get("paid_at")?,
@@ -64,14 +65,24 @@ pub async fn show(connection: &mut PgConnection, id: &OrderId) -> Result<OrderVi
         transaction_id: row.try_get("transaction_id")?,
         payments: payments.into_iter().map(payment_view).collect(),
         items: items.into_iter().map(|(sku, quantity)| Item { sku, quantity }).collect(),
-        log: log.into_iter().map(log_entry).collect(),
+        log: log.into_iter().map(log_row).collect(),
     })
 }
 
 /// Record in the column `payments` of [`SHOW`].
-type PaymentRow = (String, String, String, String, Option<String>, OffsetDateTime, OffsetDateTime, Option<String>);
+type PaymentRow = (
+    String,
+    String,
+    String,
+    String,
+    Option<String>,
+    OffsetDateTime,
+    Option<OffsetDateTime>,
+    OffsetDateTime,
+    Option<String>,
+);
 
 fn payment_view(row: PaymentRow) -> PaymentView {
-    let (gateway, trade_no, prepay, state, transaction_id, begun_at, next_query_at, refund) = row;
-    PaymentView { gateway, trade_no, prepay, state, transaction_id, refund, begun_at, next_query_at }
+    let (gateway, trade_no, prepay, state, transaction_id, begun_at, paid_at, ask_at, refund) = row;
+    PaymentView { gateway, trade_no, prepay, state, transaction_id, refund, begun_at, paid_at, ask_at }
 }

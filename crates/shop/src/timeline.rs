@@ -3,9 +3,9 @@ use outbox::{Timer, TimerFilter};
 use sqlx::PgConnection;
 use time::OffsetDateTime;
 
-use crate::log::{LogRow, log_entry};
+use crate::log::{LogTuple, log_row};
 use crate::show::show;
-use crate::{LogEntry, OrderError, TimelineEntry};
+use crate::{LogRow, OrderError, TimelineEntry};
 
 /// Maximum number of timers in a timeline.
 const TIMERS_MAX: usize = 100;
@@ -14,14 +14,14 @@ const TIMERS_MAX: usize = 100;
 /// the timers with its ID as the subject. Returns [`OrderError::Unknown`] if there is neither an event nor such an
 /// order.
 pub async fn timeline(connection: &mut PgConnection, id: &OrderId) -> Result<Vec<TimelineEntry>, OrderError> {
-    let log: Vec<LogRow> = sqlx::query_as(
+    let log: Vec<LogTuple> = sqlx::query_as(
         "select at, from_status::text, to_status::text, reason, actor, operator_type, operator
          from order_log where order_id = $1 order by id",
     )
     .bind(id.as_str())
     .fetch_all(&mut *connection)
     .await?;
-    let mut entries: Vec<TimelineEntry> = log.into_iter().map(log_entry).map(of_log).collect();
+    let mut entries: Vec<TimelineEntry> = log.into_iter().map(log_row).map(of_log).collect();
     let missing_trades: Vec<(OffsetDateTime, String, String)> = sqlx::query_as(
         "select not_found_at, gateway, trade_no from payments where order_id = $1 and not_found_at is not null",
     )
@@ -55,8 +55,8 @@ pub async fn timeline(connection: &mut PgConnection, id: &OrderId) -> Result<Vec
     Ok(entries)
 }
 
-fn of_log(row: LogEntry) -> TimelineEntry {
-    let what = match (row.from.as_deref(), row.to.as_str()) {
+fn of_log(row: LogRow) -> TimelineEntry {
+    let what = match (row.from_status.as_deref(), row.to_status.as_str()) {
         (None, _) => "created",
         (Some("pending"), "pending") => "deadline moved",
         (Some(_), status) => status,

@@ -1,10 +1,10 @@
 //! An order as the HTTP API and the command line return it. `docs/api.openapi.json` is generated from these types,
 //! including their comments.
 
-use order::Deadline;
+use order::{Deadline, OrderId};
+use serde::ser::SerializeStruct;
 use serde::{Deserialize, Serialize, Serializer};
 use time::OffsetDateTime;
-use time::macros::datetime;
 
 /// Quantity of one SKU.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,34 +19,34 @@ pub struct Item {
 }
 
 /// Order with its payments, items and log.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct OrderView {
     /// ID of the order.
-    pub id: String,
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
+    pub id: OrderId,
     /// Status: `pending`, `paid`, `cancelled` or `closed`. A shop's own tables may have other ones.
     pub status: String,
     /// Amount in the smallest unit of the currency.
     pub amount_minor: i64,
     /// ISO 4217 code of the currency.
     pub currency: String,
-    /// Payment deadline; null if the order has none.
-    #[serde(serialize_with = "optional_rfc3339")]
+    /// Payment deadline. In JSON, it is null if the order has none.
     #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
-    pub payment_deadline: Option<OffsetDateTime>,
+    pub payment_deadline: OffsetDateTime,
+    /// True if the order has a deadline. Otherwise `payment_deadline` is in the year 9000.
+    #[cfg_attr(feature = "schema", schema(ignore))]
+    pub has_deadline: bool,
     /// True if the order is still pending although its deadline has passed. Overdue will soon close it, or record its
     /// payment.
     pub overdue: bool,
     /// Time of creation.
-    #[serde(serialize_with = "rfc3339")]
     #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub created_at: OffsetDateTime,
     /// Time of payment.
-    #[serde(serialize_with = "optional_rfc3339")]
     #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub paid_at: Option<OffsetDateTime>,
     /// Time at which the order was closed.
-    #[serde(serialize_with = "optional_rfc3339")]
     #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub closed_at: Option<OffsetDateTime>,
     /// ID of the payment at the gateway.
@@ -56,7 +56,7 @@ pub struct OrderView {
     /// Ordered items.
     pub items: Vec<Item>,
     /// Changes of the order's status, oldest first.
-    pub log: Vec<LogEntry>,
+    pub log: Vec<LogRow>,
 }
 
 /// Attempt to pay an order at a gateway.
@@ -79,23 +79,28 @@ pub struct PaymentView {
     /// Time at which the payment was started.
     #[serde(skip)]
     pub begun_at: OffsetDateTime,
+    /// Time of the payment, according to the gateway.
+    #[serde(skip)]
+    pub paid_at: Option<OffsetDateTime>,
     /// Time of the sweep's next query, if the trade is open after its order has ended.
     #[serde(skip)]
-    pub next_query_at: OffsetDateTime,
+    pub ask_at: OffsetDateTime,
 }
 
 /// Entry in the log of an order.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-pub struct LogEntry {
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema), schema(as = LogEntry))]
+pub struct LogRow {
     /// Time of the change, by the database's clock.
     #[serde(serialize_with = "rfc3339")]
     #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub at: OffsetDateTime,
     /// Status before the change; null for the creation.
-    pub from: Option<String>,
+    #[serde(rename = "from")]
+    pub from_status: Option<String>,
     /// Status after the change.
-    pub to: String,
+    #[serde(rename = "to")]
+    pub to_status: String,
     /// Reason for the change.
     pub reason: String,
     /// Part of Overdue, or service, that made the change.
@@ -125,18 +130,28 @@ pub struct TimelineEntry {
     pub operator: Option<String>,
 }
 
-impl OrderView {
-    /// Returns the payment deadline. The year 9000 stands for an order without one.
-    #[must_use]
-    pub fn due_at(&self) -> OffsetDateTime {
-        self.payment_deadline.unwrap_or(datetime!(9000-01-01 0:00 UTC))
+/// `Serialize` is not derived, because the JSON field `payment_deadline` depends on two fields of the struct.
+impl Serialize for OrderView {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let text = |at| Deadline::at(at).to_string();
+        let mut order = serializer.serialize_struct("OrderView", 13)?;
+        order.serialize_field("id", self.id.as_str())?;
+        order.serialize_field("status", &self.status)?;
+        order.serialize_field("amount_minor", &self.amount_minor)?;
+        order.serialize_field("currency", &self.currency)?;
+        order.serialize_field("payment_deadline", &self.has_deadline.then(|| text(self.payment_deadline)))?;
+        order.serialize_field("overdue", &self.overdue)?;
+        order.serialize_field("created_at", &text(self.created_at))?;
+        order.serialize_field("paid_at", &self.paid_at.map(text))?;
+        order.serialize_field("closed_at", &self.closed_at.map(text))?;
+        order.serialize_field("transaction_id", &self.transaction_id)?;
+        order.serialize_field("payments", &self.payments)?;
+        order.serialize_field("items", &self.items)?;
+        order.serialize_field("log", &self.log)?;
+        order.end()
     }
 }
 
 fn rfc3339<S: Serializer>(at: &OffsetDateTime, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.collect_str(&Deadline::at(*at))
-}
-
-fn optional_rfc3339<S: Serializer>(at: &Option<OffsetDateTime>, serializer: S) -> Result<S::Ok, S::Error> {
-    at.map(|at| Deadline::at(at).to_string()).serialize(serializer)
 }

@@ -463,7 +463,7 @@ async fn decide(world: &World) {
         let decision = PaymentDecision { payment: Some(refund_no), reason: "a coupon".to_owned(), operator: None };
         // What changes meanwhile is decided in the next round.
         let _ = if accepts {
-            shop::accept_payment(&mut connection, &id, &decision, None).await
+            shop::accept_payment(&mut connection, &id, &decision).await
         } else {
             shop::return_payment(&mut connection, &id, &decision).await
         };

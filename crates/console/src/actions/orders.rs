@@ -43,7 +43,7 @@ pub(super) async fn extend(request: &ActionRequest) -> Result<ActionId> {
         console.check_orders_are_local()?;
         let minutes = request.form.get("minutes").parse().unwrap_or(0);
         ensure!((1..=EXTENSION_MINUTES_MAX).contains(&minutes), "extend by 1 to {EXTENSION_MINUTES_MAX} minutes");
-        let deadline = order.due_at().checked_add(time::Duration::minutes(minutes));
+        let deadline = order.payment_deadline.checked_add(time::Duration::minutes(minutes));
         let deadline = Deadline::at(deadline.context("the new deadline is too far away")?);
         shop::extend(&mut *console.context.pool.get().await?, &id, deadline, &reason, Some(&request.operator()))
             .await?;
@@ -80,7 +80,7 @@ async fn load(console: &Console, id: &OrderId) -> Result<OrderView> {
 }
 
 fn state_text(order: &OrderView) -> String {
-    format!("{}, due at {}", order.status, Deadline::at(order.due_at()))
+    format!("{}, due at {}", order.status, Deadline::at(order.payment_deadline))
 }
 
 /// Returns the reason for the order log: the operator's text from the form field `why`, or else `default`.

@@ -41,7 +41,7 @@ pub(super) async fn decide(request: &ActionRequest) -> Result<ActionId> {
         if request.action == Action::PaymentAccept {
             // If the gateway has refunded a part of the payment, the operator enters the amount that is left.
             let rest = request.form.optional("rest_minor").map(str::parse).transpose()?;
-            shop::accept_payment(&mut connection, &id, &decision, rest).await?;
+            shop::accept_rest(&mut connection, &id, &decision, rest).await?;
             return Ok(format!("order {id} is paid"));
         }
         shop::return_payment(&mut connection, &id, &decision).await?;

@@ -50,7 +50,7 @@ pub(super) fn next_steps(
         Some(order) => {
             for payment in order.payments.iter().filter(|payment| payment.state == "open") {
                 let text = fill(t.next_query, &[&payment.trade_no, &payment.gateway]);
-                steps.push(NextStep { at: Some(payment.next_query_at.max(now)), text, href: None });
+                steps.push(NextStep { at: Some(payment.ask_at.max(now)), text, href: None });
             }
         }
         None => {}
@@ -107,7 +107,7 @@ fn pending_steps(
     now: OffsetDateTime,
     t: &Texts,
 ) -> Vec<NextStep> {
-    let due = order.due_at();
+    let due = order.payment_deadline;
     if due <= now {
         // If a worker has postponed the order, the last step of the trail has the reason.
         let postponed = records.steps.last().filter(|row| row.step == "sent_on").map(|row| row.detail.as_str());
@@ -171,11 +171,12 @@ mod tests {
 
     fn order(status: &str, due_in_s: u64) -> OrderRecords {
         let order = OrderView {
-            id: "A-1".to_owned(),
+            id: order::OrderId::new("A-1").unwrap(),
             status: status.to_owned(),
             amount_minor: 1,
             currency: "CNY".to_owned(),
-            payment_deadline: Some(at(due_in_s)),
+            payment_deadline: at(due_in_s),
+            has_deadline: true,
             overdue: false,
             created_at: at(0),
             paid_at: None,

@@ -119,7 +119,7 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
         Args::AcceptPayment { decision: DecideArgs { orders, id, payment, reason, operator }, amount_minor } => {
             let decision = PaymentDecision { payment, reason, operator };
             let (mut connection, id) = orders.connect_for(&id).await?;
-            shop::accept_payment(&mut connection, &id, &decision, amount_minor).await?;
+            shop::accept_rest(&mut connection, &id, &decision, amount_minor).await?;
             print(format_args!("order {id} is paid"));
         }
         Args::ReturnPayment(DecideArgs { orders, id, payment, reason, operator }) => {

@@ -47,7 +47,8 @@ fn print_lines(OrderWithTimeline { order, timeline }: &OrderWithTimeline) {
     };
     print(format_args!("status    {}{overdue}", order.status));
     print(format_args!("amount    {} {} (smallest unit)", order.amount_minor, order.currency));
-    let deadline = order.payment_deadline.map_or("none".to_owned(), |at| Deadline::at(at).to_string());
+    let deadline =
+        if order.has_deadline { Deadline::at(order.payment_deadline).to_string() } else { "none".to_owned() };
     print(format_args!("deadline  {deadline}"));
     if let Some(transaction) = &order.transaction_id {
         print(format_args!("payment   {transaction}"));
