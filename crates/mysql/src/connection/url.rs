@@ -19,7 +19,7 @@ pub struct ShopUrl {
 /// Advice for URLs that cannot be read, most often because of their password.
 const ENCODING: &str = "in a password, write @ as %40, : as %3A, / as %2F, # as %23 and % as %25";
 
-/// Parameters after the `?` of a URL: `sslmode`, `sslrootcert`, `sslcert`, `sslkey` and `socket`, in this order.
+/// Values of the URL's parameters `sslmode`, `sslrootcert`, `sslcert`, `sslkey` and `socket`.
 #[derive(Default)]
 struct Parameters {
     mode: Option<String>,
@@ -41,7 +41,7 @@ impl ShopUrl {
         if !matches!(url.scheme(), "mysql" | "mariadb") {
             return Err("the URL must begin with mysql://".to_owned());
         }
-        if url.fragment().is_some() || url.path()[1.min(url.path().len())..].contains('/') {
+        if url.fragment().is_some() || url.path().matches('/').count() > 1 {
             return Err(format!("the URL is not valid; {ENCODING}"));
         }
         let decoded = |text: &str| {
@@ -135,6 +135,9 @@ impl Parameters {
                 return Err(format!("sslmode={mode} is not one of disable, prefer, require, verify-ca, verify-full"));
             }
         };
+        if is_system && !matches!(mode, MySqlSslMode::VerifyIdentity) {
+            return Err("sslrootcert=system needs sslmode=verify-full".to_owned());
+        }
         let mut options = options.ssl_mode(mode);
         let readable = |file: &Path| match std::fs::File::open(file) {
             Ok(_) => Ok(()),
@@ -169,6 +172,8 @@ mod tests {
         let url = parsed("mysql://overdue:p%40ss@db.internal/mall?sslmode=require").unwrap();
         assert_eq!(url.address(), "db.internal:3306/mall");
         assert!(matches!(url.options.get_ssl_mode(), MySqlSslMode::Required));
+        let system = parsed("mysql://u@db.internal/mall?sslrootcert=system").unwrap();
+        assert!(matches!(system.options.get_ssl_mode(), MySqlSslMode::VerifyIdentity));
         assert_eq!(parsed("mariadb://u@[::1]:3307/mall\n").unwrap().address(), "[::1]:3307/mall");
         assert_eq!(parsed("mysql://u@localhost/mall?socket=/run/s.sock").unwrap().address(), "/run/s.sock/mall");
     }
@@ -193,6 +198,9 @@ mod tests {
             ("mysql://u:secret@db/mall?useSSL=false", "useSSL"),
             ("mysql://u:secret@db/mall?sslmode=yes", "verify-full"),
             ("mysql://u:secret@db/mall?sslmode=VERIFY_CA", "sslrootcert"),
+            ("mysql://u:secret@db/mall?sslmode=verify-ca&sslrootcert=system", "needs sslmode=verify-full"),
+            ("mysql://u:secret@db/mall?sslmode=require&sslrootcert=system", "needs sslmode=verify-full"),
+            ("mysql://u:secret@db/mall?sslmode=prefer&sslrootcert=system", "needs sslmode=verify-full"),
             ("mysql://u:secret@db/mall?sslcert=a.pem", "sslkey"),
             ("mysql://u:secret@db/mall?sslrootcert=/nowhere/ca.pem", "/nowhere/ca.pem"),
         ] {
