@@ -45,7 +45,8 @@ pub(crate) const KEY_BYTES_MAX: usize = 255;
 
 /// Runs `work` once per key, or each time if there is no key. `target` is the method and path, such as `POST /orders`.
 /// With `body` it forms the fingerprint that detects a key that is reused for another request. `work` receives the
-/// claim on the key and passes it to `in_transaction`, which marks the change as made in the transaction that makes it.
+/// claim on the key (`Request`) and passes it to `in_transaction` in `transaction.rs`, which marks the change as made
+/// in the transaction that makes it.
 pub(crate) async fn once<F: Future<Output = Result<JsonResponse, Problem>>>(
     pool: &SqlxPool,
     headers: &HeaderMap,

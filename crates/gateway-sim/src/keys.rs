@@ -15,7 +15,8 @@ use rustls_pki_types::pem::PemObject;
 use x509_cert::Certificate;
 use x509_cert::der::Decode;
 
-/// Directory with the keys of merchant and platform as PEM files, which other programs can read as well.
+/// Directory with the keys of merchant and platform. The simulator reads each private key from `NAME.der`, and other
+/// programs read the PEM files `NAME.key`, `NAME.pub` and `NAME.crt`.
 #[derive(Debug, Clone)]
 pub struct Keys {
     directory: PathBuf,
@@ -136,7 +137,7 @@ impl Keys {
     }
 
     /// Loads the key pair with which the platform signs as `signer`.
-    pub(crate) fn sign_with(&self, signer: Signer) -> anyhow::Result<RsaKeyPair> {
+    pub(crate) fn signing_key(&self, signer: Signer) -> anyhow::Result<RsaKeyPair> {
         self.key_pair(signer.name())
     }
 

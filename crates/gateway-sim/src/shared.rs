@@ -51,7 +51,7 @@ impl Shared {
     pub(crate) fn new(keys: Keys) -> anyhow::Result<Self> {
         let mut signers = HashMap::new();
         for signer in [Signer::Certificate1, Signer::Certificate2, Signer::PublicKey, Signer::Unknown] {
-            signers.insert(signer, (keys.serial(signer)?, keys.sign_with(signer)?));
+            signers.insert(signer, (keys.serial(signer)?, keys.signing_key(signer)?));
         }
         Ok(Self {
             ledger: Ledger::default(),

@@ -1,7 +1,6 @@
 //! Reads text files and standard input in UTF-8 or UTF-16, with or without a byte-order mark, because editors and
-//! shells on Windows write all of these. Begin with [`read`]; [`bare`] and [`without_line_end`] remove the
-//! spaces and quotes around a setting. [`Reloadable`] holds a password or key whose files may change while the process
-//! runs.
+//! shells on Windows write all of these. Begin with [`read`]; [`bare`] removes the spaces and quotes around a
+//! setting. [`Reloadable`] holds a password or key whose files may change while the process runs.
 
 mod reloadable;
 

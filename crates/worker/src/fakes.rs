@@ -97,7 +97,7 @@ pub(crate) fn gateways(gateway: FakeGateway) -> Gateways {
     Gateways::new(HashMap::from([("wechat".to_owned(), gateway)]), GatewaySettings::default())
 }
 
-/// Order store in memory. Like every order store, it changes an order only if deadline and revision are unchanged.
+/// Order store in memory. Like every order store, it closes an order only if deadline and revision are unchanged.
 #[derive(Default)]
 pub(crate) struct FakeStore {
     state: Mutex<FakeState>,
@@ -108,7 +108,7 @@ pub(crate) struct FakeState {
     pub(crate) orders: HashMap<OrderId, OrderFacts>,
     /// Number of changes of each order.
     pub(crate) revisions: HashMap<OrderId, u32>,
-    /// Replies to the next calls for an order. They replace the regular ones.
+    /// Replies to the next loads of an order. They replace the regular ones.
     pub(crate) replies: HashMap<OrderId, VecDeque<ItemReply<()>>>,
     /// Orders that make the database refuse a whole batch of changes.
     pub(crate) poison: Vec<OrderId>,
@@ -135,7 +135,7 @@ pub(crate) struct FakeState {
     pub(crate) closings: Vec<CloseRequest>,
     pub(crate) payments: Vec<Payment>,
     pub(crate) notes: Vec<TradeNote>,
-    pub(crate) aside: Vec<UnmatchedPayment>,
+    pub(crate) unmatched: Vec<UnmatchedPayment>,
     /// Orders that have ended with an open payment.
     pub(crate) unfinished: Vec<OrderId>,
     /// True if the order store cannot list overdue orders.
@@ -161,6 +161,7 @@ impl FakeStore {
 }
 
 impl FakeState {
+    /// Returns the next prepared reply for the order. `None` means that the regular reply is to be used.
     fn next_reply<R>(&mut self, id: &OrderId) -> Option<ItemReply<R>> {
         Some(match self.replies.get_mut(id)?.pop_front()? {
             ItemReply::Done(()) => return None,
@@ -314,7 +315,7 @@ impl OrderStore for FakeStore {
     async fn record_unmatched_payments(&self, money: &[UnmatchedPayment]) -> Result<(), StoreError> {
         let mut state = self.state();
         state.begin_change(money.iter().filter_map(|money| money.id.as_ref()).collect::<Vec<_>>().into_iter())?;
-        state.aside.extend(money.iter().cloned());
+        state.unmatched.extend(money.iter().cloned());
         Ok(())
     }
 

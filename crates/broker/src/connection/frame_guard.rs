@@ -31,7 +31,7 @@ pub(crate) struct FrameGuard {
     /// Bytes of a frame that has not arrived completely.
     partial: Vec<u8>,
     /// Number of bytes that remain of a frame that the guard passes on without inspecting it, such as a message's body.
-    unread: usize,
+    bytes_to_pass: usize,
     /// Routing keys that were not UTF-8, by channel. Each is kept until the message's properties arrive in the
     /// channel's next frame, and is then added to them as a header.
     unreadable_keys: HashMap<u16, Vec<u8>>,
@@ -61,16 +61,16 @@ impl FrameGuard {
     pub(crate) fn new(frame_bytes_max: u32) -> Self {
         let requested = usize::try_from(frame_bytes_max).unwrap_or(0);
         let frame_bytes_max = if requested == 0 { FRAME_BYTES_MAX } else { requested };
-        Self { partial: Vec::new(), unread: 0, unreadable_keys: HashMap::new(), frame_bytes_max }
+        Self { partial: Vec::new(), bytes_to_pass: 0, unreadable_keys: HashMap::new(), frame_bytes_max }
     }
 
     /// Reads bytes from the broker and appends to `out` those for the library.
     pub(crate) fn filter(&mut self, mut bytes: &[u8], out: &mut Vec<u8>) {
         while !bytes.is_empty() {
-            if self.unread > 0 {
-                let (now, later) = bytes.split_at(self.unread.min(bytes.len()));
+            if self.bytes_to_pass > 0 {
+                let (now, later) = bytes.split_at(self.bytes_to_pass.min(bytes.len()));
                 out.extend_from_slice(now);
-                self.unread -= now.len();
+                self.bytes_to_pass -= now.len();
                 bytes = later;
                 continue;
             }
@@ -99,7 +99,7 @@ impl FrameGuard {
         let is_read = matches!(self.partial[0], METHOD | HEADER);
         let bytes = frame_bytes(&self.partial);
         if !is_read || bytes > READ_BYTES_MAX {
-            self.unread = bytes - FRAME_HEADER;
+            self.bytes_to_pass = bytes - FRAME_HEADER;
             out.append(&mut self.partial);
         }
     }
@@ -178,7 +178,8 @@ impl FrameGuard {
         Some(replaced)
     }
 
-    /// Returns a replacement for the payload of a header frame, or `None` if the library can read the properties.
+    /// Returns a replacement for the payload of a header frame, or `None` if it needs none. After an unreadable routing
+    /// key, readable properties are replaced too, so that the message arrives as unreadable, with the key in a header.
     fn properties(&mut self, channel: u16, payload: &[u8]) -> Option<Vec<u8>> {
         // The properties follow the class ID (2 bytes), the unused weight (2) and the size of the body (8).
         const CLASS_WEIGHT_SIZE: usize = 12;

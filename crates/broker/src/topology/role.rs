@@ -30,6 +30,7 @@ impl BrokerRole {
     fn consumes(self, topology: &Topology, queue: &String) -> bool {
         match self {
             Self::Relay => false,
+            // `due_queues` includes the queue of commands.
             Self::Worker => queue == PARKED_QUEUE || topology.due_queues.contains(queue),
             Self::Webhooks => topology.webhook_queues.contains(queue),
         }
@@ -38,7 +39,8 @@ impl BrokerRole {
 
 impl Topology {
     /// Returns the objects that these roles use: the exchanges to which they publish, the queues that they consume, and
-    /// the lanes in which their messages wait.
+    /// the lanes in which their messages wait. Current and retired bindings are left out, because the result serves to
+    /// check that objects exist, and AMQP cannot query bindings.
     #[must_use]
     pub fn used_by(&self, roles: &[BrokerRole]) -> Self {
         let mut used = self.clone();

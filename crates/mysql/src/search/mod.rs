@@ -49,13 +49,15 @@ pub struct OrderTerms {
 /// Function that returns the beginning of a query for orders, up to `where`.
 type Select = fn(Schema<'_>) -> Query;
 
-/// Returns true if a single row may have made a query fail, for example because a discount exceeds an unsigned price.
-/// The caller then repeats the query with [`select_ids`], and loading each order later shows which is at fault.
+/// Returns true if a single row may have made a query fail, for example because `price - discount` is negative,
+/// which MySQL refuses for unsigned columns. The caller then repeats the query with [`select_ids`], and loading each
+/// order later shows which is at fault.
 fn is_fault_of_row<T>(result: &Result<T, ShopError>) -> bool {
     matches!(result, Err(error) if error.fault == ShopFault::Refused)
 }
 
-/// As `select_orders`, but only the ID is read. The other columns are constants: waiting, not paid, and no terms.
+/// As `select_orders` in `orders/load.rs`, but only the ID is read. The other columns are constants: waiting, not paid,
+/// and no creation time, minutes, amount or currency.
 fn select_ids(Schema { file, .. }: Schema<'_>) -> Query {
     let (id, table) = (&file.orders.id.text, &file.orders.table.text);
     Query::new(&format!("select {id}\n, 1, 0, null, null, null, null from {table}\n where "))

@@ -33,11 +33,13 @@ impl RangedSelect {
     pub(crate) fn query(&self, orders: &[Value], key: &str, range: RangeInclusive<i64>) -> Query {
         let (statement, condition) = (&self.statement, &self.statement.tokens[self.condition]);
         let mut query = Query::default();
+        // `add_part` fails only for a parameter without values, and here each parameter gets the orders.
         let add = |part, query: &mut Query| statement.add_part(part, query, |_| Some(orders)).unwrap_or_default();
         add(0..condition.start, &mut query);
         // The index is forced because the server might otherwise read all of a smaller index for each range.
         query.text(" force index (primary) where (");
         add(condition.end..statement.text.len(), &mut query);
+        // The line break ends a `--` comment with which the statement may end.
         query.text(&format!("\n) and {} between ", quoted(key))).values(&[Value::Int(*range.start())]);
         query.text(" and ").values(&[Value::Int(*range.end())]);
         query

@@ -16,13 +16,17 @@ pub(crate) async fn request_refund(
     order: &OrderId,
 ) -> Result<Refund, CallError> {
     let earlier = RefundRequest { refund_no: earlier_refund_no(order), ..request.clone() };
-    if earlier.refund_no == request.refund_no {
+    let is_from_before_schema_25 = request.refund_no == earlier.refund_no;
+    if is_from_before_schema_25 {
         return request_earlier(client, request, order).await;
     }
     let trade = client.call(CallKind::Query, &request.trade_no, client.gateway.query(&request.trade_no)).await?;
-    // If only a part of the payment was refunded, the shop did that by hand, because Overdue refunds whole payments.
-    let is_none_or_all = trade.refunded_minor == 0 || trade.refunded_minor >= request.amount.minor;
-    if is_none_or_all && (trade.state == TradeState::Refunded || trade.refunded_minor > 0) {
+    // Overdue refunds whole payments, so a refund that the trade shows can be Overdue's only if it is of the whole
+    // amount, or of an amount that the gateway does not report, as with WeChat Pay.
+    let is_whole_refunded = trade.refunded_minor > 0 && trade.refunded_minor >= request.amount.minor;
+    let is_unknown_amount_refunded = trade.refunded_minor == 0 && trade.state == TradeState::Refunded;
+    if is_whole_refunded || is_unknown_amount_refunded {
+        // `query_refund` tries both numbers.
         let refund = query_refund(client, &earlier, order).await?;
         if is_made(&refund) {
             return Ok(refund);
@@ -37,7 +41,8 @@ pub(crate) async fn request_refund(
 
 /// Requests a refund under its earlier number. If another shop has used this number at the same account, the gateway
 /// refuses it, and the refund gets a number of its own. The customer cannot be refunded twice, because each request is
-/// for the whole payment.
+/// for the whole payment. `Misconfigured` counts as a refusal, because it includes the gateways' codes for an invalid
+/// parameter.
 async fn request_earlier(
     client: &GatewayClient,
     request: &RefundRequest,

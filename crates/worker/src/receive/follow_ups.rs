@@ -107,6 +107,7 @@ fn reload_later<'a>(
         if !orders.contains(id) {
             orders.push(id.clone());
         }
+        // `nominal` is the time with its full back-off, before the random part is chosen.
         if latest.is_none_or(|(_, latest)| latest.nominal() < when.nominal()) {
             latest = Some((attempts, *when));
         }
@@ -114,17 +115,17 @@ fn reload_later<'a>(
     latest.map(|(attempts, when)| FollowUp::ReloadLater { message, orders, attempts: attempts.clone(), when })
 }
 
-/// Returns a follow-up for each reason to park parts of this message: entries that name no order, and orders that
-/// cannot be handled. Grouping by reason bounds the number of parked messages. If nothing of the message can be
-/// handled, it is parked unchanged, so that it can be read again after a setting was corrected.
+/// Returns the follow-ups that park parts of this message: entries that name no order, and orders that cannot be
+/// handled. Parts with the same reason and detail are parked together. The message is parked unchanged if it names no
+/// order, or if all of it fails in the same way, so that it can be read again after a setting was corrected.
 fn park<'a>(message: &'a TimeoutMessage, parked: &HashMap<&TimeoutId, (ParkReason, &str)>) -> Vec<FollowUp<'a>> {
-    let park = |part, reason, detail| FollowUp::Park { message, part, reason, detail };
+    let park_part = |part, reason, detail| FollowUp::Park { message, part, reason, detail };
     let content = match &message.content {
         Ok(content) => content,
-        Err(fault) => return vec![park(ParkedPart::Whole, fault.reason(), fault.to_string())],
+        Err(fault) => return vec![park_part(ParkedPart::Whole, fault.reason(), fault.to_string())],
     };
     if let (true, Some(entry)) = (content.ids.is_empty(), content.bad_entries.first()) {
-        return vec![park(ParkedPart::Whole, entry.error.reason(), entry.error.to_string())];
+        return vec![park_part(ParkedPart::Whole, entry.error.reason(), entry.error.to_string())];
     }
     let mut entries: BTreeMap<(ParkReason, String), Vec<&RawValue>> = BTreeMap::new();
     for entry in &content.bad_entries {
@@ -139,12 +140,15 @@ fn park<'a>(message: &'a TimeoutMessage, parked: &HashMap<&TimeoutId, (ParkReaso
     }
     let is_whole = content.bad_entries.is_empty() && content.ids.iter().all(|id| parked.contains_key(id));
     if is_whole && orders.len() == 1 {
-        return orders.into_keys().map(|(reason, detail)| park(ParkedPart::Whole, reason, detail.to_owned())).collect();
+        return orders
+            .into_keys()
+            .map(|(reason, detail)| park_part(ParkedPart::Whole, reason, detail.to_owned()))
+            .collect();
     }
     let entries =
-        entries.into_iter().map(|((reason, detail), entries)| park(ParkedPart::Entries(entries), reason, detail));
+        entries.into_iter().map(|((reason, detail), entries)| park_part(ParkedPart::Entries(entries), reason, detail));
     let orders = orders.into_iter().map(|((reason, detail), orders)| {
-        park(ParkedPart::Orders(orders.into_iter().collect()), reason, detail.to_owned())
+        park_part(ParkedPart::Orders(orders.into_iter().collect()), reason, detail.to_owned())
     });
     entries.chain(orders).collect()
 }

@@ -1,7 +1,8 @@
 use broker::TimeoutMessage;
 
-/// `PoisonGuard` keeps a poison message, which breaks every session that receives it, from getting the messages around
-/// it parked. A suspect is a message that was delivered several times, and so may be poison.
+/// `PoisonGuard` protects healthy messages from being parked along with a poison message. A poison message breaks every
+/// session (one run of a consumer on its channel) that receives it. A suspect is a message that was delivered several
+/// times, and so may be poison.
 ///
 /// A message that breaks the session, or kills the process, is redelivered until the broker parks it at its delivery
 /// limit. Every message that was prefetched along with it counts as delivered, too. After a break the next session

@@ -25,7 +25,7 @@ pub(crate) struct OldStock {
 /// Releases the held orders to the sweep, and prints their number.
 pub(super) async fn close_old(database: &DatabaseSettings, stock: &OldStock) -> Result<(), Failure> {
     match release(&servers::migrated_client(database).await?, stock).await? {
-        0 => print("no order was overdue before Overdue first ran on this database"),
+        0 => print("no old orders are held, so there is nothing to close"),
         count => print(format_args!("the sweep will close {count} orders within a minute")),
     }
     Ok(())

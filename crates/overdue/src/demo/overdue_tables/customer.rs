@@ -99,6 +99,7 @@ impl Customer {
             }
             Delay::UntilClosed => return self.pay_after_close().await,
         }
+        // A customer who does not pay at a gateway has no payments, and passes this check.
         let mut payments = self.trades.iter().take(self.behaviour.payments());
         if !payments.all(|trade| self.gateway.ledger().pay(&trade.trade_no)) {
             return Ok(VisitOutcome::TooLate);

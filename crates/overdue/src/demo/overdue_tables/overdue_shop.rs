@@ -41,19 +41,23 @@ impl DemoShop for OverdueShop {
         Ok(shop::counts(&mut *self.pool.get().await?, &self.prefix).await?)
     }
 
-    /// Returns true if no order is pending, no trade can be paid, and each second payment of an order and each payment
-    /// of a cancelled order is refunded.
+    /// Returns true if no order is pending, no trade can be paid, Overdue has recorded all refunds of the gateways as
+    /// succeeded, and every payment has paid an order or was refunded.
     async fn is_settled(&self, visits: &VisitCounts) -> Result<bool, Failure> {
         let (counts, ledger) = (self.counts().await?, self.gateway.counts());
-        let is_refunded = counts.refunded >= ledger.refunds;
-        Ok(counts.pending == 0 && ledger.open == 0 && is_refunded && match_orders(visits, counts, ledger))
+        let are_refunds_recorded = counts.refunded >= ledger.refunds;
+        Ok(counts.pending == 0
+            && ledger.open == 0
+            && are_refunds_recorded
+            && payments_match_orders(visits, counts, ledger))
     }
 }
 
-/// Returns true if the number of paid orders equals that of the payments in the shop and at the gateways, and the
-/// gateways have one refund per refunded trade.
-pub(super) fn match_orders(visits: &VisitCounts, counts: Counts, ledger: LedgerCounts) -> bool {
-    counts.paid == visits.paid_in_shop + ledger.paid && ledger.refunded == ledger.refunds
+/// Returns true if there are as many paid orders as payments that were not refunded, and no trade was refunded twice.
+pub(super) fn payments_match_orders(visits: &VisitCounts, counts: Counts, ledger: LedgerCounts) -> bool {
+    let kept_payments = visits.paid_in_shop + ledger.paid;
+    let has_one_refund_per_trade = ledger.refunds == ledger.refunded;
+    counts.paid == kept_payments && has_one_refund_per_trade
 }
 
 impl OverdueShop {
@@ -91,6 +95,7 @@ impl OverdueShop {
             pool: self.pool.clone(),
             gateway: Arc::clone(&self.gateway),
             behaviour,
+            // Some of the paying customers pay only after a reminder or after the close, so that the demo shows both.
             delay: match behaviour {
                 Behaviour::Pay if number.is_multiple_of(4) => Delay::UntilReminder(self.reminded.clone()),
                 Behaviour::PayAtGateway if number % 3 == 1 => Delay::UntilClosed,
@@ -106,7 +111,7 @@ impl OverdueShop {
         let items = (0..=number % 3)
             .map(|line| Item { sku: self.sku(number + line * 31), quantity: i64::from(1 + (number + line) % 3) });
         NewOrder {
-            // The ID has digits and hyphens only, and so is valid.
+            // The ID has only ASCII letters, digits and hyphens, and so is valid.
             id: OrderId::new(&format!("{}{number}", self.prefix)).unwrap_or_else(|error| unreachable!("{error}")),
             amount_minor: 1_000 + i64::from(number),
             currency: "CNY".to_owned(),
@@ -117,7 +122,8 @@ impl OverdueShop {
     }
 }
 
-/// Collects the IDs of the orders whose reminders arrive at the shop's own service, until the simulator stops.
+/// Collects the IDs of the orders whose reminders arrive at the shop's own service, until the simulator stops. The
+/// service subscribes to no other events.
 fn collect_reminders(gateway: &DemoGateway) -> watch::Receiver<HashSet<String>> {
     let (mut events, (sender, reminded)) = (gateway.events(), watch::channel(HashSet::new()));
     tokio::spawn(async move {

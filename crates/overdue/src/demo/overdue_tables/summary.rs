@@ -4,7 +4,7 @@ use gateway_sim::HookCounts;
 use shop::{Counts, Stock, Summary};
 use store::Audit;
 
-use super::overdue_shop::match_orders;
+use super::overdue_shop::payments_match_orders;
 use crate::demo::gateway::LedgerCounts;
 use crate::demo::report::{audit_fault, audit_lines, exceptions, found, verdict};
 use crate::demo::visits::VisitCounts;
@@ -62,7 +62,7 @@ impl Outcome {
     }
 
     fn is_money_exact(&self) -> bool {
-        self.ledger.open == 0 && match_orders(&self.visits, self.orders.counts, self.ledger)
+        self.ledger.open == 0 && payments_match_orders(&self.visits, self.orders.counts, self.ledger)
     }
 
     fn is_stock_exact(&self) -> bool {

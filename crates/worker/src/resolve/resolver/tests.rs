@@ -295,7 +295,7 @@ async fn an_order_waits_until_money_that_cannot_be_credited_is_recorded() {
     store.state().busy.clear();
     let settled = settle(&store, &gateways, OrderSource::GatewayQueue, &["1"]).await;
     let Outcome::Parked { reason, .. } = &settled.outcomes[&id("1")] else { panic!("{settled:?}") };
-    assert_eq!((*reason, store.state().aside.len()), (ParkReason::PaymentMismatch, 1));
+    assert_eq!((*reason, store.state().unmatched.len()), (ParkReason::PaymentMismatch, 1));
 }
 
 /// A trade that counted as gone would not be queried again, so that its money would be on no list.
@@ -312,7 +312,7 @@ async fn a_trade_stays_open_until_money_that_cannot_be_credited_is_recorded() {
     store.state().busy.clear();
     settle(&store, &gateways, OrderSource::GatewayQueue, &["1"]).await;
     let state = store.state();
-    assert_eq!((state.aside.len(), state.notes[0].finding), (1, TradeFinding::Misplaced));
+    assert_eq!((state.unmatched.len(), state.notes[0].finding), (1, TradeFinding::Misplaced));
 }
 
 #[tokio::test]
