@@ -45,7 +45,7 @@ pub(crate) enum AccessError {
         /// True if the request had credentials.
         was_wrong: bool,
     },
-    /// The address has sent too many wrong passwords.
+    /// The address has sent too many wrong passwords for this user name.
     TooManyAttempts,
     /// The request does not come from this machine, although only this machine has access.
     Foreign(String),

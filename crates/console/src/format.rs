@@ -13,8 +13,8 @@ use time::macros::format_description;
 use crate::snapshot::GROUP_MAX;
 use crate::text::{Language, Texts, fill};
 
-/// Characters that need no encoding in a segment of a path (<https://www.rfc-editor.org/rfc/rfc3986#section-2.3>).
-const UNRESERVED: AsciiSet = NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+/// Characters that are percent-encoded: all but the unreserved (<https://www.rfc-editor.org/rfc/rfc3986#section-2.3>).
+const ENCODED: AsciiSet = NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 const SHORT: &[FormatItem<'_>] = format_description!("[year]-[month]-[day] [hour]:[minute]:[second]");
 
@@ -140,7 +140,7 @@ pub(crate) fn money(minor: i64, currency: &str) -> String {
 
 /// Encodes a segment of a path, or a value of a query.
 pub(crate) fn encode(text: &str) -> String {
-    utf8_percent_encode(text, &UNRESERVED).to_string()
+    utf8_percent_encode(text, &ENCODED).to_string()
 }
 
 /// Returns the path of an order's page. The ID is usually a segment of the path, but goes into the query in two cases:
@@ -165,13 +165,13 @@ pub(crate) fn plain(text: &str) -> String {
 
 /// Returns bytes as lines of sixteen, each with its offset, the bytes in hexadecimal, and as text.
 pub(crate) fn hex_dump(bytes: &[u8]) -> String {
-    let line = |(place, line): (usize, &[u8])| {
+    let dump_line = |(place, line): (usize, &[u8])| {
         let hex: Vec<String> = line.iter().map(|byte| format!("{byte:02x}")).collect();
         let visible = |byte: &u8| if (b' '..=b'~').contains(byte) { char::from(*byte) } else { '.' };
         let text: String = line.iter().map(visible).collect();
         format!("{:06x}  {:<47}  {text}\n", place * 16, hex.join(" "))
     };
-    bytes.chunks(16).enumerate().map(line).collect()
+    bytes.chunks(16).enumerate().map(dump_line).collect()
 }
 
 #[cfg(test)]

@@ -103,8 +103,8 @@ impl Layout {
         let (tone, state) = self.action_state(row);
         let action = &row.action;
         let after = row.after.as_deref().map(|after| format!(": {after}")).unwrap_or_default();
-        let can_be_undone =
-            action.action == "parked.drop" && (row.state != "begun" || row.is_abandoned()) && row.handled > 0;
+        let has_stopped = row.state != "begun" || row.is_abandoned();
+        let can_be_undone = action.action == "parked.drop" && has_stopped && row.handled > 0;
         Notice {
             tone,
             state,

@@ -24,7 +24,7 @@ use crate::page_request::{LANGUAGE_COOKIE, PageRequest, language};
 use crate::parameters::Parameters;
 use crate::text::Language;
 
-/// Paths of all pages, with example parameters. Tests visit them.
+/// Paths of all pages except that of a single parked message, with example parameters. Tests visit them.
 pub const PAGES: [&str; 15] = [
     "/console",
     "/console/lanes",

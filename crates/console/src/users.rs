@@ -129,11 +129,11 @@ impl Users {
     async fn verify(&self, hash: &str, password: &str) -> bool {
         let (hash, password) = (hash.to_owned(), password.to_owned());
         let _permit = Arc::clone(&self.hashing).acquire_owned().await;
-        let verify = move || {
+        let matches_hash = move || {
             PasswordHash::new(&hash)
                 .is_ok_and(|hash| Argon2::default().verify_password(password.as_bytes(), &hash).is_ok())
         };
-        tokio::task::spawn_blocking(verify).await.unwrap_or(false)
+        tokio::task::spawn_blocking(matches_hash).await.unwrap_or(false)
     }
 
     fn fingerprint(&self, name: &str, password: &str) -> [u8; 32] {

@@ -74,7 +74,8 @@ impl Client {
         self.answer_timeout
     }
 
-    /// Checks that a connection is available and that tables show it all rows.
+    /// Checks that a connection is available and that tables show it all rows. If the query for hidden rows fails, the
+    /// check passes.
     ///
     /// # Errors
     /// [`DatabaseError::Unreachable`] and [`DatabaseError::Refused`] if no connection can be made.

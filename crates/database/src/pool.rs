@@ -187,7 +187,7 @@ impl TokioPool {
     }
 }
 
-/// Time after which an unused connection is closed.
+/// Time after which an unused connection may be closed. `get` searches for such connections, at most once in this time.
 const IDLE_MAX: Duration = Duration::from_secs(15);
 
 impl<M: Manager<Error = DatabaseError>> Bounded<M> {

@@ -20,7 +20,7 @@ use crate::text_query::TextQuery;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct PolicyVersion(pub(crate) String);
 
-/// Expression for the [`PolicyVersion`]. It is empty if no table has row security.
+/// Expression for the [`PolicyVersion`]. It is null if no table has row security; the version is then empty.
 pub(crate) const POLICY_VERSION: &str = "(select string_agg(concat(oid, relforcerowsecurity), ',' order by oid) || ';' || coalesce(
         (select string_agg(concat(oid, '.', xmin), ',' order by oid) from pg_policy), '') from pg_class where relrowsecurity)";
 

@@ -1,7 +1,7 @@
 -- Finds the tables whose row security affects Overdue's statements. The columns are user, table and repair (an SQL statement). A row with
--- all three is a table that may hide rows from the user. A row with only a user means that row security applies, but that its policies are
--- the constant `true` and so hide nothing. A row of nulls means that the shop has triggers on these tables, which may write to other tables
--- with policies.
+-- all three is a table that may hide rows from the user. A row with a user and no table means that row security applies, but that its
+-- policies are the constant `true` and so hide nothing. A row of nulls means that the shop has triggers on these tables, which may write to
+-- other tables with policies.
 --
 -- `row_security.rs` puts `with recursive named (name) as (…),` before this text, with the names of Overdue's tables.
 tables as (

@@ -103,7 +103,8 @@ const RELIED_ON: [(&str, &str); 5] = [
 const SERVER_KEEPALIVES: [(&str, &str); 3] =
     [("tcp_keepalives_idle", "15"), ("tcp_keepalives_interval", "5"), ("tcp_keepalives_count", "3")];
 
-/// Returns true if Overdue sets this setting itself, so that a value in the URL would have no effect.
+/// Returns true if the URL's `options` must not contain this setting, because Overdue sets it for some or all purposes.
+/// The settings of `RELIED_ON` are not included: they are accepted and then overridden.
 pub(crate) fn is_set_by_overdue(name: &str) -> bool {
     let all =
         [Purpose::Settle, Purpose::Relay, Purpose::Clients, Purpose::Replica].into_iter().flat_map(Purpose::settings);

@@ -94,8 +94,8 @@ impl SqlxManager {
 impl TextQuery for PgConnection {
     async fn texts(&mut self, statements: &str) -> Result<Vec<TextRow>, AttemptFailure> {
         let rows = sqlx::raw_sql(AssertSqlSafe(statements.to_owned())).fetch_all(self).await;
-        let texts = |row: &PgRow| (0..row.len()).map(|column| row.try_get_unchecked(column)).collect();
-        let texts = rows.and_then(|rows| rows.iter().map(texts).collect::<Result<Vec<TextRow>, sqlx::Error>>());
+        let text_row = |row: &PgRow| (0..row.len()).map(|column| row.try_get_unchecked(column)).collect();
+        let texts = rows.and_then(|rows| rows.iter().map(text_row).collect::<Result<Vec<TextRow>, sqlx::Error>>());
         texts.map_err(|error| attempt_failure(&error))
     }
 }

@@ -92,7 +92,7 @@ impl Driver for TokioManager {
 
     async fn open(&self, attempt: &Attempt) -> Result<Self::Connection, AttemptFailure> {
         let tls = self.tls_connector(attempt);
-        // The URL's file may have changed since the start, and require TLS now.
+        // A Unix-domain socket gets no TLS connector at the start, and the URL's file may name a TCP host by now.
         if attempt.tls.is_some() && tls.is_none() {
             let reason = "the URL requires TLS now, but did not at the start: restart the process".to_owned();
             return Err(AttemptFailure::new(false, reason));
@@ -163,7 +163,7 @@ pub(crate) fn attempt_failure(error: &Error) -> AttemptFailure {
 
 /// Returns true if the connection ended, as it does when a server or a proxy stops.
 fn is_broken_connection(error: &Error) -> bool {
-    let mut causes = std::iter::successors(error.source(), |cause| (*cause).source());
-    let io = causes.find_map(|cause| cause.downcast_ref::<std::io::Error>());
+    let mut sources = std::iter::successors(error.source(), |cause| (*cause).source());
+    let io = sources.find_map(|cause| cause.downcast_ref::<std::io::Error>());
     io.is_some_and(|io| io.kind() != ErrorKind::InvalidData)
 }

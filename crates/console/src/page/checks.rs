@@ -55,14 +55,14 @@ struct Rule {
 }
 
 pub(crate) async fn doctor(console: ConsoleState, l: Layout) -> Response {
-    let (last, report) = last(&console, "doctor").await;
-    let is_running = is_running(&l, "doctor.run");
+    let (last, report) = load_last_run(&console, "doctor").await;
+    let is_running = is_under_way(&l, "doctor.run");
     render(&DoctorPage { last, report, is_running, l })
 }
 
 pub(crate) async fn audit(console: ConsoleState, l: Layout) -> Response {
-    let (last, report) = last(&console, "audit").await;
-    let is_running = is_running(&l, "audit.run");
+    let (last, report) = load_last_run(&console, "audit").await;
+    let is_running = is_under_way(&l, "audit.run");
     let in_language = |mut report: AuditReport| {
         for check in &mut report.checks {
             check.rule = check_rule(&check.name, &check.rule, l.request.language).to_owned();
@@ -74,7 +74,7 @@ pub(crate) async fn audit(console: ConsoleState, l: Layout) -> Response {
 
 /// Returns the last run of the check `name`, and its report. The run is `Ok(None)` if the check has never run. The
 /// report is `None` if there is no run, or if its JSON cannot be parsed.
-async fn last<T: for<'a> Deserialize<'a>>(
+async fn load_last_run<T: for<'a> Deserialize<'a>>(
     console: &Console,
     name: &str,
 ) -> (Result<Option<LastRun>, String>, Option<T>) {
@@ -88,7 +88,7 @@ async fn last<T: for<'a> Deserialize<'a>>(
     }
 }
 
-fn is_running(l: &Layout, action: &str) -> bool {
+fn is_under_way(l: &Layout, action: &str) -> bool {
     let database = l.snapshot.database.value();
     database
         .is_some_and(|database| database.under_way.iter().any(|row| row.action.action == action && row.is_under_way()))

@@ -76,6 +76,8 @@ fn row(queue: &QueueState, attended: &BTreeSet<String>, by_management: bool) -> 
     let unknown = || "–".to_owned();
     let ttl_ms = queue.ttl_ms().or_else(|| ttl_by_name(&queue.name));
     let has_no_consumer = queue.consumers == 0 && queue.messages > Some(0) && is_consumed(&queue.name, attended);
+    // A busy lane holds some expired messages at any moment, so they are a problem only if no others wait in it.
+    let is_stuck_lane = queue.held() > 0 && queue.messages_ready == 0 && ttl_ms.is_some();
     Row {
         name: queue.name.clone(),
         ttl: ttl_ms.map_or_else(unknown, |ms| duration(Duration::from_millis(ms))),
@@ -83,7 +85,7 @@ fn row(queue: &QueueState, attended: &BTreeSet<String>, by_management: bool) -> 
         unacked: if by_management { number(queue.messages_unacknowledged) } else { unknown() },
         stuck: if by_management { number(queue.held()) } else { unknown() },
         consumers: number(queue.consumers),
-        has_problem: has_no_consumer || (queue.held() > 0 && queue.messages_ready == 0 && ttl_ms.is_some()),
+        has_problem: has_no_consumer || is_stuck_lane,
     }
 }
 

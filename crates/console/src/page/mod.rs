@@ -1,4 +1,4 @@
-//! Pages of the console: one file per entry of the menu. Each has a template of the same name in `templates/`.
+//! Pages of the console: one module per entry of the menu, except that `checks.rs` has both doctor and audit.
 
 pub(crate) mod actions;
 pub(crate) mod checks;

@@ -116,13 +116,13 @@ fn pending(database: &DatabaseState, l: &Layout) -> Vec<PendingCount> {
     let (t, overview) = (l.t, &database.overview);
     // `held_orders` counts the orders that a worker keeps in memory until they are due.
     let held: i64 = database.running_processes().map(|process| process.heartbeat.held_orders).sum();
-    let pending = |name, count, oldest| PendingCount { name, count, oldest };
+    let row = |name, count, oldest| PendingCount { name, count, oldest };
     vec![
-        pending(t.due_in_minutes, count(overview.due_in_minutes, t), None),
-        pending(t.due_in_an_hour, count(overview.due_in_an_hour, t), None),
-        pending(t.timers_due, count(overview.timers_due, t), None),
-        pending(t.held_orders, number(held), None),
-        pending(t.outbox_timeouts, count(overview.timeouts.count, t), overview.timeouts.oldest),
-        pending(t.outbox_events, count(overview.events.count, t), overview.events.oldest),
+        row(t.due_in_minutes, count(overview.due_in_minutes, t), None),
+        row(t.due_in_an_hour, count(overview.due_in_an_hour, t), None),
+        row(t.timers_due, count(overview.timers_due, t), None),
+        row(t.held_orders, number(held), None),
+        row(t.outbox_timeouts, count(overview.timeouts.count, t), overview.timeouts.oldest),
+        row(t.outbox_events, count(overview.events.count, t), overview.events.oldest),
     ]
 }

@@ -171,9 +171,9 @@ impl ProblemFinder<'_> {
         // `false` leaves out the check for the role `webhooks`. That role is needed only if endpoints are configured,
         // and the console has no list of them, so only `overdue doctor` reports it.
         for Finding { object, problem, advice } in process_findings(&database.processes, false) {
-            // A missing role is critical, and so is "processes: none is running". The only other finding about
-            // "processes" is that their versions differ.
-            let lacks_role = object.starts_with("role") || object == "processes" && !problem.contains("version");
+            // The object "processes" has two findings: that none is running, and that their versions differ.
+            let none_is_running = object == "processes" && !problem.contains("version");
+            let lacks_role = object.starts_with("role") || none_is_running;
             let severity = if lacks_role { Severity::Critical } else { Severity::Minor };
             let text = format!("{object}: {problem}");
             found.push(Problem { advice, ..self.problem(severity, &text, None, "/console/processes") });

@@ -1,7 +1,7 @@
 //! Page of the refunds, and of the payments that need an operator. Both are rows of the table `refunds`, and the prefix
 //! of `refund_no` distinguishes them. `overdue-` marks a refund. `unplaced-` marks a payment that could not be credited
 //! to an order. `disputed-` marks a payment that Overdue neither keeps nor refunds by itself, such as a possible second
-//! payment.
+//! payment. `shared-` marks a payment whose transaction already pays another trade.
 
 use askama::Template;
 use axum::response::Response;

@@ -1,4 +1,5 @@
-//! Texts of the pages in English and Chinese. `texts.rs` has all fixed texts.
+//! Texts of the pages in English and Chinese. `flow.rs` has those of the picture, `advice.rs` those on parked
+//! messages and the audit's rules, and `texts.rs` all others.
 
 mod advice;
 #[macro_use]

@@ -24,8 +24,8 @@ const MIGRATION_LOCK: &str = "select pg_advisory_lock(hashtextextended('overdue.
 /// Delay before a migration is repeated that found a table locked.
 const LOCKED_RETRY_DELAY: Duration = Duration::from_secs(3);
 
-/// Migrates the schema to the version that this program needs, and returns the resulting version. Does nothing if the
-/// schema already has this version or a newer one, so a program that is rolled back leaves it as it is.
+/// Migrates the schema to the version that this program needs, and returns the resulting version. A schema that already
+/// has this version or a newer one keeps it, and its SQL functions are replaced only if they are outdated.
 ///
 /// Several processes may call this at the same time. Each waits until the connection of the previous one is closed, so
 /// the connection should be used only for this, and for other work that must not run twice at a time. It has no

@@ -27,7 +27,7 @@ pub(super) struct Card {
 
 #[derive(Debug)]
 pub(super) struct Figure {
-    /// At most ten characters.
+    /// Form that fits the card, such as `12.3 M`.
     pub(super) short: String,
     /// For screen readers.
     pub(super) full: String,

@@ -44,10 +44,9 @@ fn words(text: &str) -> Vec<String> {
     let mut previous = ' ';
     for character in text.chars() {
         let may_break = previous == ' ' || is_wide(previous) || is_wide(character);
+        let must_not_begin_line = character == ' ' || "，。：；）、…".contains(character);
         match words.last_mut() {
-            Some(word) if !may_break || character == ' ' || "，。：；）、…".contains(character) => {
-                word.push(character)
-            }
+            Some(word) if !may_break || must_not_begin_line => word.push(character),
             _ => words.push(character.to_string()),
         }
         previous = character;
