@@ -146,7 +146,7 @@ impl Dispatcher {
                         continue;
                     }
                     match self.settle(queue, delivery, is_probe).await {
-                        // {} => `settle` returns whether this session may receive further events.
+                        // `settle` returns whether this session may receive further events.
                         Ok(true) => {}
                         Ok(false) => drop(end.get_or_insert(SessionEnd::Changed)),
                         Err(error) => {

@@ -56,7 +56,7 @@ pub enum BadEndpoint {
     /// The endpoint has no key, or too many.
     #[error("the endpoint has {0} keys: give one, or two while it is being replaced; up to two of each kind")]
     KeyCount(usize),
-    /// A limit is out of its range.
+    /// A limit is out of its range, or `content_type` is not a media type.
     #[error("{0}")]
     BadLimit(&'static str),
 }

@@ -44,7 +44,7 @@ impl EndpointStates {
     /// Probes an endpoint now, at the request of an operator, although its circuit is open or it has requested a pause.
     pub fn probe_now(&self, name: &str) {
         if let Some(endpoint) = self.get(name) {
-            // If the circuit is closed, no task waits for the notification, and it is lost.
+            // If the circuit is closed and there is no pause, no task waits for the notification, and it is lost.
             endpoint.probe.notify_waiters();
         }
     }

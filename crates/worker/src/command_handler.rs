@@ -115,6 +115,7 @@ impl CommandHandler {
             follow_ups.park(message, command, ParkReason::UnexpectedTimer, &detail);
         }
         // Each round executes the first open command of each timer, so that the commands of one timer keep their order.
+        // A requeued command loses its place, because the later rounds do not wait for it.
         while !open.is_empty() {
             let mut timers = HashSet::new();
             let round: Vec<_> = open.extract_if(.., |(_, command)| timers.insert(command.id.clone())).collect();

@@ -24,7 +24,7 @@ pub(crate) struct BatchOutcome<I = OrderId> {
 }
 
 /// Outcome of one order, or one timer, in a batch. The names of the variants are the values of the metrics' label
-/// `outcome`.
+/// `outcome`, except that of `ReloadLater`.
 #[derive(Debug, Clone, PartialEq, Eq, EnumDiscriminants)]
 #[strum_discriminants(name(OutcomeKind), vis(pub), doc = "Kind of an outcome, for metrics.")]
 #[strum_discriminants(derive(IntoStaticStr, VariantArray), strum(serialize_all = "snake_case"))]
@@ -38,7 +38,8 @@ pub(crate) enum Outcome {
     LatePayment,
     /// The timer has fired.
     Fired,
-    /// The order had already ended, or the timer had already fired or been cancelled.
+    /// The order had already ended, has no deadline, or is held for an operator. Or the timer had already fired or been
+    /// cancelled.
     Unchanged,
     /// The deadline lies ahead, so the order or timer waits for it.
     Waiting(Deadline),
@@ -48,7 +49,7 @@ pub(crate) enum Outcome {
     Retried(RetryReason),
     /// The gateway cannot be queried now, for this reason. It is queried later, and no attempt is counted.
     Held(String),
-    /// The order or timer is missing from the database, or another transaction has locked it. It is loaded again later.
+    /// The order or timer is missing or locked, or the order store is at fault. It is loaded again later.
     #[strum_discriminants(strum(serialize = "looked_at_again"))]
     ReloadLater { attempts: Attempts, when: RetryTime },
     /// The order or timer cannot be handled and needs an operator.

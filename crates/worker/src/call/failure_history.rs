@@ -202,7 +202,9 @@ impl<I: Clone + Eq + Hash + Send + Sync + 'static> FailureHistory<I> {
         let others_succeeded = start.after_successes || start.successes > successes;
         let state = self.state();
         let all_fail = state.failed_since.len() >= STORE_FAULT_ORDERS;
-        let fails_alone = is_refusal && is_repeated && !all_fail && start.successes == state.successes;
+        // A success since the call began may mean that an outage has just ended, so the order gets another try.
+        let has_later_success = state.successes != start.successes;
+        let fails_alone = is_refusal && is_repeated && !all_fail && !has_later_success;
         if others_succeeded || fails_alone {
             self.forget_failures(id);
             return Fault::Order;

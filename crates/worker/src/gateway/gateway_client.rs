@@ -44,7 +44,7 @@ pub(crate) enum CallKind {
 
 /// Reason for which a call has no result.
 pub(crate) enum CallError {
-    /// Fault of this call alone. It counts as an attempt of its order.
+    /// Fault of this call alone. It counts as an attempt of its order, except `RateLimited` in the close protocol.
     Fault(GatewayFault),
     /// The gateway is unavailable for every order, for this reason.
     Unavailable(String),

@@ -84,8 +84,8 @@ impl TradeAnswer {
     ///
     /// - An answer about one trade does not apply to another.
     /// - An answer from before an extension of the deadline does not apply to the time after it.
-    /// - No answer applies to a payment that has been recorded meanwhile, because its refund may be under way.
-    /// - A payment always counts.
+    /// - If the order has ended, no answer applies to a recorded payment, because its refund may be under way.
+    /// - The verdict `Paid` always applies.
     pub(crate) fn applies_to(&self, order: Option<&OrderFacts>) -> bool {
         let TradeQuery { deadline, payment: queried, .. } = &self.query;
         let applies = |order: &OrderFacts| {

@@ -16,7 +16,8 @@ pub enum NotificationOutcome {
     UnknownOrder,
     /// The notification reports the end of a refund, which was recorded.
     Refund,
-    /// The notification needs no action: it reports no money, or an event of another kind.
+    /// The notification needs no action: it reports no money, money that is on record or was returned, a payment that
+    /// is too old, or an event of another kind.
     Nothing,
 }
 
@@ -33,7 +34,7 @@ pub enum NotificationError {
     #[error("the payment of order {0} cannot be recorded now: {1}")]
     Later(OrderId, String),
     /// The paid order does not exist yet: its transaction may be open, or it lives in the shop's service and is not
-    /// due. The gateway must send the notification again.
+    /// due. Or a query for the account that has the trade has failed. The gateway must send the notification again.
     #[error("the order of trade {0} is not in the database yet")]
     NotSeenYet(String),
     /// The order store does not answer. The gateway must send the notification again.

@@ -58,7 +58,7 @@ impl Notifications {
 
     /// Verifies the signature of a notification, decrypts it, and records the payment or refund that it reports.
     /// Notifications may arrive repeatedly and in any order, because the order's status decides under a lock. After an
-    /// error, nothing was recorded.
+    /// error, the gateway must send the notification again, even if some of its trades were recorded.
     pub async fn take(
         &self,
         gateway: &str,
@@ -220,6 +220,7 @@ impl Notifications {
             let is_this = |payment: &PaymentFacts| payment.gateway == client.name && payment.trade_no == *trade_no;
             let may_be_its_order = match loaded.items.get(&id) {
                 Some(ItemReply::Done(loaded)) => loaded.facts.payments.iter().any(is_this),
+                // If the order cannot be read now, `credit` returns the error that makes the gateway retry.
                 reply => !matches!(reply, Some(ItemReply::Unknown)),
             };
             if may_be_its_order {
@@ -263,9 +264,10 @@ impl Notifications {
         }
         let has_ended = facts.status != OrderStatus::Pending;
         let is_recorded = trades.iter().any(|trade| trade.gateway == *gateway && trade.trade_no == *trade_no);
+        let may_be_deleted = !is_recorded && is_old(trade);
         // An ended order needs nothing if the money was returned, or if an unknown trade was paid so long ago that its
         // record may have been deleted.
-        if has_ended && (trade.money().is_returned() || (!is_recorded && is_old(trade))) {
+        if has_ended && (trade.money().is_returned() || may_be_deleted) {
             return Ok(NotificationOutcome::Nothing);
         }
         let expected = match expected_payment(&facts.payments, gateway, trade_no) {

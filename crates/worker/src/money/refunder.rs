@@ -27,8 +27,8 @@ const POLL_EVERY: Duration = Duration::from_secs(1);
 
 const CLAIM_MAX: i64 = 64;
 
-/// Duration of a claim. When it expires, another process may claim the refund. It is longer than a call can take,
-/// including the waits for the gateway's limits.
+/// Duration of a claim. When it expires, another process may claim the refund. It is twice the highest time limit
+/// of a call, which leaves time to wait for the gateway's limits.
 const LEASE: Duration = Duration::from_secs(120);
 
 /// Time during which recording the result of a step is retried, because a locked row or a busy server is soon free. The

@@ -88,13 +88,13 @@ pub async fn requeue(
     let mut after = 0;
     loop {
         let mut failure = None;
-        let publish = async |rows| {
+        let publish_chunk = async |rows| {
             let (published, error) = publish(publisher, rows, &mut result.unknown).await;
             failure = error;
             result.count += published.len() as u64;
             published
         };
-        let chunk = table.requeue(&selection.filter, (after, selection.until), CHUNK, by, publish).await;
+        let chunk = table.requeue(&selection.filter, (after, selection.until), CHUNK, by, publish_chunk).await;
         result.ended = match (chunk, failure) {
             (Err(error), _) => Err(error.into()),
             (_, Some(error)) => Err(error.into()),

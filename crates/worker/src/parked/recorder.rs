@@ -62,8 +62,8 @@ impl ParkedRecorder {
         self.publisher.close().await;
     }
 
-    /// Records the messages that are in the queue now. Commands of the command line call it, because a worker may not
-    /// be running. After an error, messages that were not recorded stay in the queue.
+    /// Records the messages that are in the queue now, for ten seconds at most. The command line calls it, because a
+    /// worker may not be running. Messages that were not recorded stay in the queue.
     pub async fn record_waiting(mut self) -> Result<(), String> {
         let broker = self.broker.clone();
         let open = async || ParkedQueue::open(&broker).await.map_err(|error| error.to_string());
@@ -98,6 +98,7 @@ impl ParkedRecorder {
 
     /// Opens the queue, works until the queue ends, and closes it.
     async fn session(&mut self, delays: &mut Delays) -> Result<(), String> {
+        // No error counts as an answer, so this waits until the table is ready or the process stops.
         if self.retry_until.retry("parked messages cannot be stored", |_| false, || self.table.ready()).await.is_err() {
             return Ok(());
         }

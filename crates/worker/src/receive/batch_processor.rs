@@ -46,7 +46,8 @@ pub(crate) struct Limits {
     /// Number of orders at which a batch is complete.
     pub(crate) orders_max: usize,
     pub(crate) prefetch_max: u16,
-    /// Prefetch after the broker's `consumer_timeout` has ended a session: at most one batch.
+    /// Prefetch after the broker's `consumer_timeout` has ended a session. It is one batch for pipelines that query
+    /// gateways, and the same as `prefetch_max` for the others.
     pub(crate) prefetch_hurried: u16,
     /// Orders that return to a lane may share a message if they are due within this time of each other.
     pub(crate) window: Duration,

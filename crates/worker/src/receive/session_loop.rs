@@ -39,7 +39,7 @@ pub(crate) enum SessionResult {
 }
 
 /// Number of messages in a batch from which more can be expected. The next batch then waits for [`LINGER`], so that
-/// more orders share its cost. A message that arrives alone is never delayed.
+/// more orders share its cost. After a smaller batch, the next one does not wait.
 const BUSY_MESSAGES: usize = 128;
 
 /// Time that a batch waits for further messages.
@@ -158,8 +158,8 @@ impl<'a> SessionLoop<'a> {
     }
 
     /// Ends a session that broke. If the broker has a short limit for unacknowledged messages, it would deliver them
-    /// again and again, and finally park them. The next sessions therefore prefetch at most one batch and finish it in
-    /// a third of that limit, because a message may have waited for the batch before its own.
+    /// again and again, and finally park them. The next sessions therefore use `Limits::prefetch_hurried`, and give a
+    /// batch a third of that limit, because a message may have waited for the batch before its own.
     fn broken(&mut self, SessionEnd { why, consumer_timeout }: SessionEnd) -> SessionResult {
         let hold_max = consumer_timeout.map(|timeout| timeout / 3);
         if let Some(hold_max) = hold_max.filter(|hold_max| *hold_max < self.processor.limits.hold_max) {

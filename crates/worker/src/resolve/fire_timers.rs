@@ -20,7 +20,7 @@ use crate::call::isolate_failures::FailureIsolator;
 use crate::call::retry_until::{Interrupted, RetryUntil};
 use crate::outcome::{BatchOutcome, Outcome};
 
-/// Maximum time to fire a timer at the request of a client.
+/// Time for which calls to the database are retried if a timer is fired at the request of a client.
 const REQUEST_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// Number of rounds in which a timer may change between load and fire. After that it is retried with a back-off, like a

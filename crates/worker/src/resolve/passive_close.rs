@@ -40,8 +40,8 @@ pub struct PassiveClose {
 /// Maximum number of orders that are settled at the same time. Others are left to their messages.
 const IN_PROGRESS_MAX: usize = 16;
 
-/// Maximum time to settle an order.
-const TIME_MAX: Duration = Duration::from_secs(30);
+/// Time for which calls to the order store are retried. Queries to gateways have the limit `GATEWAY_TIME_MAX`.
+const RETRY_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// Time for which an order is skipped after an attempt to settle it has failed.
 const FAILED_FOR: Duration = Duration::from_secs(5);
@@ -91,7 +91,7 @@ impl PassiveClose {
             // "passive" is the actor that the order log shows for a close that a read has caused.
             by: by.unwrap_or_else(|| Actor::on_timeout("passive")),
             trace: trace::onward(&Span::current(), &[]),
-            retry_until: self.retry_until.within(TIME_MAX),
+            retry_until: self.retry_until.within(RETRY_TIME_MAX),
             gateway_time_max: GATEWAY_TIME_MAX,
         };
         let guard = InProgress { passive: self.clone(), id: id.clone(), _end: end };

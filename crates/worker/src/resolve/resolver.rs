@@ -179,7 +179,8 @@ impl Resolver {
             let has_successes = outcomes.any(|outcome| matches!(outcome, Outcome::Closed | Outcome::Paid));
             // If the last round brought the first success of the batch, the remaining orders get one more round,
             // because a fault that affected all orders may just have ended.
-            if progress.round > ROUNDS_MAX && has_successes == progress.start.after_successes {
+            let is_first_success = has_successes != progress.start.after_successes;
+            if progress.round > ROUNDS_MAX && !is_first_success {
                 self.give_up(progress);
                 continue;
             }

@@ -70,6 +70,7 @@ impl GatewaySweep {
                 let retry_until = context.retry_until.within(SERVER_WAIT_MAX);
                 let load = || store.store.ended_with_open_payments(ENDED_ORDERS_MAX);
                 let loaded = retry_until.retry("payments of ended orders cannot be looked up", |_| false, load).await;
+                // `retry` has logged the errors. After an interruption, the empty list ends the task.
                 let ids = loaded.ok().and_then(Result::ok).unwrap_or_default();
                 if ids.is_empty() || settle_batches(&resolver, &ids, &context, &mut outcomes).await.is_err() {
                     break;
@@ -84,6 +85,7 @@ impl GatewaySweep {
         let mut outcomes = HashMap::new();
         for task in [&mut self.overdue, &mut self.ended] {
             if let Some(ended) = task.take_if(|task| task.is_finished()) {
+                // A task that has panicked has no outcomes. The panic is logged, and a later round finds its orders.
                 outcomes.extend(ended.await.unwrap_or_default());
             }
         }

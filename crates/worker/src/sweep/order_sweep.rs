@@ -104,6 +104,7 @@ impl OrderSweep {
         let load = || self.store.store.overdue(request);
         match retry_until.retry("overdue orders cannot be looked up", |_| false, load).await? {
             Ok(Some(page)) => Ok(page),
+            // Only `Ok(None)` is left, because `|_| false` makes `retry` repeat every error.
             _ => Err(IncompleteRound::NoPages),
         }
     }

@@ -107,9 +107,9 @@ impl TradeRules {
                 recheck_at = recheck_at.max(Some(recheck_due_at));
             }
         }
-        let recheck =
+        let by_message =
             recheck_at.zip(answers.first()).map(|(at, answer)| recheck(&answer.query.id, answer.query.deadline, at));
-        (notes, recheck)
+        (notes, by_message)
     }
 }
 
