@@ -11,7 +11,7 @@ use store::CloseRequest;
 pub(crate) struct UnclearOrders(Mutex<HashSet<OrderId>>);
 
 /// Maximum number of orders, which is enough for a few batches. Above it the set is emptied; a repeated attempt then
-/// relies on its idempotency key.
+/// relies on its idempotency key, or on `store::BegunCloses` if the shop stores no keys.
 const ORDERS_MAX: usize = 65_536;
 
 impl UnclearOrders {

@@ -11,7 +11,7 @@ pub enum OrderError {
     /// No order has this ID.
     #[error("there is no order {0}")]
     Unknown(OrderId),
-    /// No order in this database has this ID, but the shop's service may have one.
+    /// No order in this database has this ID, but the shop's own database or service may have one.
     #[error(
         "order {0} has not been seen here: Overdue queries the shop when its message is due. If it was overdue \
          before the first start, see `overdue doctor`"
@@ -148,8 +148,8 @@ pub enum OrderError {
 }
 
 impl OrderError {
-    /// Replaces `Unknown` with `Unseen`. Call it if orders are in a service of the shop, because an order may then
-    /// exist without a row in this database.
+    /// Replaces `Unknown` with `Unseen`. Call it if orders are in the shop's own database or service, because an order
+    /// may then exist without a row in this database.
     #[must_use]
     pub fn for_remote_orders(self) -> Self {
         match self {

@@ -69,7 +69,7 @@ impl<'a> Change<'a> {
     /// Commits the change. Without this call it is rolled back.
     ///
     /// # Errors
-    /// [`sqlx::Error`] if the database cannot be queried.
+    /// [`sqlx::Error`] if the database cannot be queried, or `RowNotFound` if another caller has claimed the request.
     pub async fn commit(mut self) -> Result<(), sqlx::Error> {
         if let Some(request) = self.request {
             let marked = sqlx::query("update api_requests set changed = true where key = $1 and claim = $2::uuid")

@@ -17,8 +17,8 @@ pub struct Stock {
     pub reserved: i64,
 }
 
-/// Adds to the available stock of a SKU, and creates the SKU if it does not exist. Fails if the stock would become
-/// negative.
+/// Adds to the available stock of a SKU, and creates the SKU if it does not exist. Fails if `quantity` is negative,
+/// because PostgreSQL checks the row to insert before it detects the conflict.
 pub async fn add_stock(connection: &mut PgConnection, sku: &str, quantity: i64) -> Result<Stock, sqlx::Error> {
     let (available, reserved) = sqlx::query_as(
         "insert into inventory (sku_id, available, reserved) values ($1, $2, 0)

@@ -101,8 +101,8 @@ const BAD_CURRENCY: &str = "OV005";
 fn payment_error(error: sqlx::Error) -> OrderError {
     match error.as_database_error() {
         Some(_) if has_code(&error, NOTHING_TO_PAY) => OrderError::NothingToPay,
-        Some(refusal) if has_code(&error, BAD_TRADE_NO) => OrderError::BadTradeNo(refusal.message().to_owned()),
-        Some(refusal) if has_code(&error, BAD_CURRENCY) => OrderError::BadCurrency(refusal.message().to_owned()),
+        Some(raised) if has_code(&error, BAD_TRADE_NO) => OrderError::BadTradeNo(raised.message().to_owned()),
+        Some(raised) if has_code(&error, BAD_CURRENCY) => OrderError::BadCurrency(raised.message().to_owned()),
         _ => OrderError::Database(error),
     }
 }

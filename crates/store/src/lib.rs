@@ -1,6 +1,6 @@
 //! Loads orders, closes them at their deadline and records their payments, in PostgreSQL. The worker does this through
-//! the interface [`OrderStore`], which the crate `remote` also implements for orders in a service of the shop.
-//! Everything else that Overdue stores in its database is here, too.
+//! the interface [`OrderStore`], which the crate `remote` also implements for orders in the shop's own database or
+//! service. Everything else that Overdue stores in its database is here, too.
 //!
 //! Begin with `orders/order_store.rs`, the interface. Then read `orders/postgres/settle`, which closes orders.
 //!

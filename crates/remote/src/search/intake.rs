@@ -53,8 +53,9 @@ impl Intake {
         let (mut new, mut held) = (Vec::new(), 0);
         for FoundOrder { id, terms } in waiting {
             let deadline = terms.as_ref().map(|terms| terms.deadline);
+            let is_old = deadline.is_some_and(|deadline| old_before.is_some_and(|at| deadline.is_past(at)));
             match known.get(&id) {
-                None if deadline.is_some_and(|deadline| old_before.is_some_and(|at| deadline.is_past(at))) => held += 1,
+                None if is_old => held += 1,
                 None => new.push(remote_order(id, terms)),
                 Some((OrderStatus::Pending, stored)) if deadline.is_none_or(|deadline| deadline == *stored) => {}
                 Some(_) => changed.push(id),

@@ -30,8 +30,8 @@ pub struct OrderSearch {
     warnings: Throttle,
 }
 
-/// Pause of each part of the search, as a multiple of the time that its queries took. It limits the load on the shop's
-/// database.
+/// Pause of the search, as a multiple of the time that its queries took. It limits the load on the shop's database.
+/// `new_orders` uses half of it, and only after a slow poll.
 const REST_FACTOR: u32 = 200;
 
 /// Time between two attempts to become the leader, or to reach a server that is unavailable.

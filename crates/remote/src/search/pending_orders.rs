@@ -71,6 +71,7 @@ impl OrderSearch {
             if after.is_none() {
                 return Ok(took);
             }
+            // The pause between pages limits the load on both databases.
             tokio::time::sleep(begun.elapsed().saturating_mul(2)).await;
         }
     }

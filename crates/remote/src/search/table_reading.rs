@@ -29,7 +29,8 @@ impl OrderSearch {
             }
             match self.read_parts(rest_factor).await {
                 Ok(old) => {
-                    if old > 0 && rest_factor == FIRST_REST_FACTOR {
+                    let is_first_reading = rest_factor == FIRST_REST_FACTOR;
+                    if old > 0 && is_first_reading {
                         let advice = "cancel those that must not be closed, then run `overdue order close-old`";
                         tracing::warn!(
                             orders = old,

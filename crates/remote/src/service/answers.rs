@@ -51,7 +51,7 @@ pub(crate) fn loaded(item: Value) -> Result<LoadResult, String> {
     Ok(reported_order(status, item).map_or_else(LoadResult::Unusable, LoadResult::Order))
 }
 
-/// Maximum number of payments per order.
+/// Maximum length of an order's list `payments`. The single `payment` is not counted.
 const PAYMENTS_MAX: usize = 32;
 
 /// Reads an order. The error describes a mistake in the service's record of it.
@@ -69,6 +69,7 @@ fn reported_order(status: OrderStatus, item: LoadedItem) -> Result<ReportedOrder
     // A service may report one payment in `payment`, several in `payments`, or both.
     let payments = item.payment.into_iter().chain(others).map(trade).collect::<Result<_, _>>()?;
     let guard = Guard { payment_deadline, revision: item.revision };
+    // Serialising cannot fail, because a guard has only texts and integers.
     let revision = store::Revision(serde_json::to_string(&guard).unwrap_or_default());
     Ok(ReportedOrder {
         status,

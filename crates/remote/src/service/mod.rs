@@ -74,8 +74,8 @@ impl ShopService {
             request["after"] = json!({ "payment_deadline": after.deadline, "id": after.id });
         }
         let answer = self.overdue_orders(&request).await?;
-        // A service may return fewer orders than requested, so only an empty page is the last one. Invalid items are
-        // skipped.
+        // A service may return fewer orders than requested, so a short page is not the last one. The list ends with a
+        // page that has no valid item.
         let last = answer.items.iter().rev().find_map(|item| OverdueItem::deserialize(item).ok());
         let next = last.map(|last| PageCursor { deadline: last.payment_deadline, id: last.id });
         // A page that ends where it began would cause an endless loop.

@@ -70,7 +70,7 @@ fn add_actor(json: &mut Value, by: &Actor) {
     }
 }
 
-/// Formats a time as RFC 3339.
+/// Formats a time as RFC 3339. The text is empty for a time that the format cannot express, such as a negative year.
 pub(crate) fn text(instant: OffsetDateTime) -> String {
     instant.format(&Rfc3339).unwrap_or_default()
 }

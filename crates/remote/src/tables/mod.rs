@@ -70,7 +70,7 @@ impl Shop for ShopTables {
         let mut verdicts: Verdicts<LoadResult> = ids.iter().map(|id| (id.clone(), Ok(LoadResult::Unknown))).collect();
         verdicts.extend(orders.drain().map(|(id, order)| {
             let result = match order {
-                LoadedShopOrder::Order(order) => match self.unqueried_trade(&order, &gateways) {
+                LoadedShopOrder::Order(order) => match self.missing_gateway(&order, &gateways) {
                     Some(gateway) if order.status == OrderStatus::Pending && order.deadline.is_past(now) => {
                         LoadResult::Locked(format!(
                             "its trade at {gateway} cannot be queried: configure this gateway, \
@@ -88,6 +88,7 @@ impl Shop for ShopTables {
     }
 
     async fn close(&self, closings: &[CloseRequest], _: &Actor) -> Result<Settled, StoreError> {
+        // A request without a revision gets an empty one, which matches no order, so that the result is `Changed`.
         let revision = |closing: &CloseRequest| closing.revision.as_ref().map(|revision| revision.0.clone());
         let orders: Vec<(OrderId, String)> =
             closings.iter().map(|closing| (closing.id.clone(), revision(closing).unwrap_or_default())).collect();
@@ -157,7 +158,7 @@ impl Shop for ShopTables {
 impl ShopTables {
     /// Returns the gateway of a trade that may be paid, but that Overdue cannot query because the gateway is not
     /// registered. Gateways that the shop file lists in `unqueried_gateways` do not count.
-    fn unqueried_trade(&self, order: &ShopOrder, gateways: &HashSet<String>) -> Option<String> {
+    fn missing_gateway(&self, order: &ShopOrder, gateways: &HashSet<String>) -> Option<String> {
         let unqueried = self.database.unqueried_gateways();
         let mut names = order.trades.iter().map(|trade| &trade.gateway);
         names.find(|name| !gateways.contains(*name) && !unqueried.contains(name)).cloned()

@@ -8,8 +8,8 @@ use time::OffsetDateTime;
 
 use crate::{CircuitState, CircuitTarget, ProcessRow};
 
-/// Maximum age of a failure that counts. A failed call that is still needed is repeated within ten minutes, so an older
-/// failure means that no call is waiting.
+/// Maximum age of a failure that counts. A failed call to a gateway is repeated within this time if it is still needed,
+/// so an older failure means that no call is waiting. Retries of a webhook may be further apart.
 const FAILURE_AGE_MAX: Duration = Duration::from_mins(15);
 
 /// Minimum number of successive failures, which is the number of calls in one attempt to settle an order.

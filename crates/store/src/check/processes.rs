@@ -8,8 +8,8 @@ use finding::Finding;
 use crate::ProcessRow;
 
 /// Returns a finding for each needed role without a running process, for each silent process (one whose heartbeats have
-/// stopped), for each process that drops log lines, and for different versions. The sweep is not among the roles,
-/// because [`crate::has_sweep_leader()`] checks it by its lock.
+/// stopped) that was not replaced, for each process that drops log lines, and for different versions. The sweep is not
+/// among the roles, because [`crate::has_sweep_leader()`] checks it by its lock.
 #[must_use]
 pub fn process_findings(processes: &[ProcessRow], needs_webhooks: bool) -> Vec<Finding> {
     let needed: &[&str] = if needs_webhooks { &["relay", "worker", "webhooks"] } else { &["relay", "worker"] };
@@ -19,8 +19,9 @@ pub fn process_findings(processes: &[ProcessRow], needs_webhooks: bool) -> Vec<F
         let advice = "start `overdue run`; without a process no order is closed";
         findings.push(Finding::new("processes", "none is running", advice));
     }
-    for role in needed.iter().filter(|role| !alive.is_empty() && !processes.iter().any(|process| process.serves(role)))
-    {
+    // If no process runs, the finding above stands for all roles.
+    let is_served = |role: &str| processes.iter().any(|process| process.serves(role));
+    for role in needed.iter().filter(|role| !alive.is_empty() && !is_served(role)) {
         let advice = format!("start one: `overdue run --only {role}`");
         findings.push(Finding::new(format!("role {role}"), "no process runs it", advice));
     }

@@ -89,7 +89,7 @@ pub(super) async fn refused_orders(client: &Client) -> Result<Vec<Finding>, Stor
 }
 
 /// Returns a finding for each user of the worker's role that may not write the rows about remote orders. Call it only
-/// if orders are in a service of the shop.
+/// if orders are in the shop's own database or service.
 pub async fn remote_order_findings(client: &Client) -> Result<Vec<Finding>, StoreError> {
     // The role `overdue_worker` may exist only for another database of the server. Its right to update `closed_at`
     // shows that it is used in this one.

@@ -86,16 +86,16 @@ impl Scan {
 
 /// Returns true if PostgreSQL can create this index. The attempt uses an empty temporary copy of the table.
 async fn can_be_indexed(client: &Client, table: &str, expressions: &str) -> Result<bool, StoreError> {
-    let attempt = format!(
+    let statements = format!(
         "create temporary table overdue_copy (like {table}) on commit drop; create index on overdue_copy ({expressions})"
     );
     let is_not_immutable = |error: &tokio_postgres::Error| error.code() == Some(&SqlState::INVALID_OBJECT_DEFINITION);
     // Statements that are sent together are one transaction, which drops the copy. If no copy can be created, the index
     // counts as possible.
-    let attempt = async |client: &mut ClientWrapper| {
-        Ok(client.batch_execute(&attempt).await.is_err_and(|error| is_not_immutable(&error)))
+    let is_refused = async |client: &mut ClientWrapper| {
+        Ok(client.batch_execute(&statements).await.is_err_and(|error| is_not_immutable(&error)))
     };
-    Ok(!client.within(attempt).await?)
+    Ok(!client.within(is_refused).await?)
 }
 
 /// Returns the scan of the largest table that this query reads as a whole.

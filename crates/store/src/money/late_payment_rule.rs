@@ -41,6 +41,7 @@ impl LatePaymentRule {
         let Some(row) = client.query(find, &[]).await?.pop() else {
             return Ok((Self::default(), RuleOrigin::Process));
         };
+        // Parsing cannot fail, because a constraint of the table allows only `refund` and `accept`.
         let treatment = row.try_get::<_, &str>(0)?.parse().unwrap_or_default();
         let within = Duration::from_millis(row.try_get::<_, i64>(1)?.unsigned_abs());
         Ok((Self { treatment, within }, if row.try_get(2)? { RuleOrigin::Command } else { RuleOrigin::Process }))

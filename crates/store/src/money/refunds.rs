@@ -139,7 +139,8 @@ impl Refunds {
         Ok(rows.iter().filter_map(|row| due_refund(row).transpose()).collect::<Result<_, _>>()?)
     }
 
-    /// Records the result of a step, unless the refund has ended. Returns true if it was recorded.
+    /// Records the result of a step, and returns true if it was recorded. Nothing is recorded if the refund has
+    /// succeeded, or if the clocks of process and database differ. A refund that needs an operator can only succeed.
     pub async fn record(&self, refund_no: &str, progress: &RefundProgress) -> Result<bool, StoreError> {
         let (state, attempts, problem, wait, succeeded_at) = match progress {
             RefundProgress::Again { step, attempts, problem, wait } => {
@@ -210,7 +211,7 @@ impl Refunds {
     }
 
     /// Makes all refunds due at once that need an operator or wait for their next request, for example after the
-    /// merchant has deposited money at the gateway. Returns their number.
+    /// merchant has deposited money at the gateway. Only numbers with `overdue-` count. Returns the number of refunds.
     pub async fn retry_all(&self) -> Result<u64, StoreError> {
         let retry = "update refunds
                      set state = 'requested', next_attempt_at = clock_timestamp(), updated_at = clock_timestamp(),

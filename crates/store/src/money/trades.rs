@@ -31,8 +31,8 @@ impl Trades {
         order_ids(&self.client.query(find, &[&trade_no, &gateway]).await?, "id")
     }
 
-    /// Returns true if orders are in a service of the shop. The database then gets a row for an order when it is due,
-    /// perhaps long after it was paid.
+    /// Returns true if orders are in the shop's own database or service. This database may then get a row for an order
+    /// only when it is due, perhaps long after it was paid.
     pub async fn orders_are_remote(&self) -> Result<bool, StoreError> {
         Ok(registered_order_location(&self.client).await?.is_some_and(|location| location.is_remote()))
     }

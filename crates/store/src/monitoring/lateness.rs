@@ -6,8 +6,8 @@ use std::time::Duration;
 /// Histogram of the lateness of closes.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Lateness {
-    /// Number of closes per bound of [`LATENESS_BOUNDS_S`]. The last element counts closes above all bounds. Empty
-    /// without any close.
+    /// Number of closes per bound of [`LATENESS_BOUNDS_S`]. The last element counts closes above all bounds. The list
+    /// may be empty if there was no close.
     pub counts: Vec<u64>,
     /// Greatest lateness.
     pub max: Duration,

@@ -80,7 +80,7 @@ pub enum ActionStart {
 /// end.
 pub const ACTION_DEAD_AFTER: Duration = Duration::from_secs(30);
 
-/// Result that an abandoned action gets after a day.
+/// Result that an abandoned action gets after a day, or as soon as it blocks a new run in `begin`.
 const END_UNKNOWN: &str = "the result is unknown: the process died, or could not record it";
 
 /// Time for which an abandoned action is shown as such.

@@ -159,7 +159,8 @@ impl Processes {
         Ok(self.client.execute(delete, &[&id, &silent_s]).await? > 0)
     }
 
-    /// Returns the processes that sent a heartbeat in the last hour, sorted by roles.
+    /// Returns the stored processes, sorted by roles. A silent process is listed until the leader of the sweep calls
+    /// `tidy`, an hour or more after its last heartbeat.
     pub async fn all(&self) -> Result<Vec<ProcessRow>, StoreError> {
         let all = format!("select {COLUMNS} from processes order by roles, host, started_at, id limit 1000");
         let rows = self.client.query(&all, &[]).await?;

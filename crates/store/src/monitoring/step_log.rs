@@ -88,7 +88,7 @@ const FREQUENT_STEPS_BURST: NonZeroU32 = NonZeroU32::new(1_000).unwrap();
 /// Maximum number of steps that wait for the writer.
 const WAITING_MAX: usize = 8_192;
 
-/// Maximum size of a batch, and the time for which it is collected.
+/// Number of steps from which a batch is written at once, and the maximum time for which it is collected.
 const BATCH_MAX: usize = 512;
 const BATCH_TIME: Duration = Duration::from_millis(200);
 
@@ -120,8 +120,8 @@ impl OrderStep {
         }
     }
 
-    /// Returns true for steps that every order or event takes, which may be left out in a burst. Steps about money are
-    /// always recorded.
+    /// Returns true for steps that every order or event takes, which may be left out in a burst. Other steps, such as
+    /// those about money, are left out only if the channel is full or the write fails.
     fn is_frequent(self) -> bool {
         matches!(self, Self::Received | Self::Forwarded | Self::Delivered)
     }

@@ -30,7 +30,8 @@ pub async fn verify(settings: &ShopServiceSettings, environment: &Environment) -
     let mut checks = Vec::new();
     let described = described(&caller).await;
     let features = described.as_ref().map_or_else(|_| Vec::new(), |described| described.features.clone());
-    // If `describe` fails, the other checks would fail for the same reason, so they are skipped.
+    // If `describe` fails, the checks of `checks::all` are skipped, because they would fail for the same reason. The
+    // checks of signatures still run.
     let is_described = described.is_ok();
     let clock_ahead =
         described.as_ref().map_or(time::Duration::ZERO, |described| described.clock - environment.clock.now());
@@ -43,7 +44,8 @@ pub async fn verify(settings: &ShopServiceSettings, environment: &Environment) -
     checks.extend(signature_checks(&caller, &Method::POST, "/describe", b"{}", 207).await);
     let probes = Probes { caller, run: environment.nonce.next()[..12].to_owned(), items_max, clock_ahead };
     let offers = |feature: &str| features.iter().any(|offered| offered == feature);
-    // Each call has the feature that it needs (empty for none), its path, and a body that changes nothing.
+    // Each call has the feature that it needs (empty for none), its path, and a body that changes nothing. The first
+    // body has an extra field so that it differs from `{"ids":[]}`, which `Defect::OtherBody` signs in its place.
     let calls = [
         ("", "/orders/load", json!({ "ids": [], "probe": true })),
         ("", "/orders/settle", json!({ "items": [] })),
@@ -55,9 +57,10 @@ pub async fn verify(settings: &ShopServiceSettings, environment: &Environment) -
     let offered: Vec<_> = offered.map(|(_, path, body)| (path.to_owned(), body.to_string())).collect();
     checks.push(every_path_check(&probes.caller, &offered).await);
     for (name, needs, check, rule) in checks::all(&probes) {
+        let also_needs_probe = matches!(needs, "overdue" | "revive");
         let verdict = if !is_described {
             Verdict::Skipped("correct `describe` first".to_owned())
-        } else if matches!(needs, "overdue" | "revive") && offers(needs) && !offers("probe") {
+        } else if also_needs_probe && offers(needs) && !offers("probe") {
             Verdict::Skipped(
                 "the check needs orders of its own, but the service does not offer the feature `probe`".to_owned(),
             )

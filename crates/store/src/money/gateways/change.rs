@@ -78,7 +78,7 @@ pub async fn record_default_trades(client: &Client, gateways: &[&str]) -> Result
 
 /// Deletes the registered account of a gateway, so that the next process that starts registers its own. If the gateway
 /// is the default, it stays the default. Returns false if there is no gateway with this name, or if trades are open
-/// there.
+/// there. Open trades do not count during a watch that began before Overdue had settled any order.
 pub async fn forget_gateway(client: &Client, name: &str) -> Result<bool, StoreError> {
     Ok(client.query_value("select overdue_forget_account($1)", &[&name]).await?)
 }

@@ -84,6 +84,7 @@ pub async fn unknown_gateways(client: &Client) -> Result<Vec<(String, i64)>, Sto
 
 /// Returns registered gateways for which no running worker or sweep has settings, with the number of overdue orders
 /// that wait for each. A process has the settings of a gateway if its heartbeat lists a circuit breaker for it.
+/// Returns none if no worker or sweep runs at all.
 pub async fn unserved_gateways(client: &Client, processes: &[ProcessRow]) -> Result<Vec<(String, i64)>, StoreError> {
     let workers = || processes.iter().filter(|process| process.serves("worker") || process.serves("sweep"));
     let is_served = |name: &str| {
@@ -98,7 +99,8 @@ pub async fn unserved_gateways(client: &Client, processes: &[ProcessRow]) -> Res
     Ok(unserved.map(|(name, orders, _)| (name, orders)).collect())
 }
 
-/// Returns the gateways of overdue orders, the number of these orders, and true if the gateway is registered.
+/// Returns the ten gateways with the most overdue orders, the number of these orders, and true if the gateway is
+/// registered. Accounts that were given up (`is_gone`) are left out.
 async fn orders_at_gateways(client: &Client) -> Result<Vec<(String, i64, bool)>, StoreError> {
     let waiting = "select p.gateway::text, count(distinct p.order_id), g.name is not null
                    from payments p join orders o on o.id collate \"C\" = p.order_id
