@@ -79,6 +79,7 @@ pub fn follow(span: &Span, parents: &[Option<TraceParent>]) {
     use opentelemetry::trace::{SpanContext, SpanId, TraceContextExt, TraceFlags, TraceId, TraceState};
     use tracing_opentelemetry::OpenTelemetrySpanExt;
     let remote = |parent: &TraceParent| {
+        // A `TraceParent` always has four valid parts, so none of the defaults is used.
         let parts: Vec<&str> = parent.0.split('-').collect();
         let trace = TraceId::from_hex(parts[1]).unwrap_or(TraceId::INVALID);
         let span = SpanId::from_hex(parts[2]).unwrap_or(SpanId::INVALID);

@@ -52,7 +52,8 @@ impl OrderReader {
 
     /// Returns true if a payment that the shop has missed could be recorded.
     pub(crate) fn records_payments(&self) -> bool {
-        !matches!(&self.place, Place::Shop(shop) if !shop.records_payments())
+        let shop_cannot_record = matches!(&self.place, Place::Shop(shop) if !shop.records_payments());
+        !shop_cannot_record
     }
 
     /// Reads orders as an order store loads them, but writes no row about them.
@@ -83,7 +84,8 @@ impl OrderReader {
         }
     }
 
-    /// Returns all pending orders, or `None` if the shop cannot list them.
+    /// Returns the pending orders, or `None` if the shop cannot list them. In PostgreSQL, orders without a deadline are
+    /// left out.
     pub(crate) async fn pending(&self) -> Result<Option<Vec<PendingOrder>>, StoreError> {
         if let Place::Shop(shop) = &self.place {
             return shop.pending().await;
@@ -101,7 +103,8 @@ impl OrderReader {
 
     /// As [`store::OrderStore::is_paid_after_close`], for refunds that began before the watch.
     pub(crate) async fn is_paid_after_close(&self, id: &OrderId) -> Result<bool, StoreError> {
-        if !matches!(&self.place, Place::Shop(shop) if !shop.remembers_closes()) {
+        let shop_forgets_closes = matches!(&self.place, Place::Shop(shop) if !shop.remembers_closes());
+        if !shop_forgets_closes {
             return Ok(false);
         }
         let order = self.read(std::slice::from_ref(id), None).await?.items.remove(id);

@@ -69,7 +69,7 @@ pub async fn set_function_search_paths(client: &Client) -> Result<(), StoreError
     Ok(())
 }
 
-/// Registers the location that this process has in its settings, unless one is registered. The shop's service is
+/// Registers the location that this process has in its settings, unless one is registered. A remote location is
 /// registered only if no order is pending in this database. If the location is the database, orders that are overdue
 /// already are held from then on ([`crate::held_orders_finding()`]). Returns the conflict with the registered location, if
 /// any.

@@ -37,8 +37,8 @@ pub async fn return_freed_stock(client: &Client) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Deletes the rows of `unreserved_orders` that are a day old and whose order has ended. That table lists orders without
-/// reserved stock, whose close must return none.
+/// Deletes up to 10,000 rows of `unreserved_orders` that are a day old and whose order has ended. That table lists
+/// orders without reserved stock, whose close must return none.
 pub async fn tidy_unreserved_orders(client: &Client) -> Result<(), StoreError> {
     let tidy = "delete from unreserved_orders where order_id in (
                     select u.order_id from unreserved_orders u
@@ -49,7 +49,7 @@ pub async fn tidy_unreserved_orders(client: &Client) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Returns orders that were paid after they had ended and whose stock is missing.
+/// Returns the first 100 orders that were paid after they had ended and whose stock is missing.
 pub async fn missing_stock(client: &Client) -> Result<Vec<MissingStock>, StoreError> {
     let missing = "select order_id as order, string_agg(quantity || ' x ' || sku_id, ', ' order by sku_id) as items
                    from missing_stock group by order_id order by min(noted_at) limit 100";

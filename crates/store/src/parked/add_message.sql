@@ -1,6 +1,6 @@
--- Parks a message. If the same message is parked already, only its counter rises. If the reason is that orders could not be settled ($12),
--- messages are also compared by their orders, so that each order stands once in the table. If a parked message has all orders of the new
--- one, only its counter rises (`known`). If it has only some, these move to the new row (`reduced`).
+-- Parks a message. If the same message is parked already, its row is updated and its counter rises. If the reason is that orders could not
+-- be settled ($12), messages are also compared by their orders, so that each order stands once in the table. If a parked message has all
+-- orders of the new one, its row is updated likewise (`known`). If it has only some, these move to the new row (`reduced`).
 -- The state `held` means that a message waits for an operator.
 --
 -- $1: reason.

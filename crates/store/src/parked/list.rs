@@ -1,4 +1,4 @@
-//! Pages and counts of parked messages. Lists leave out bytes and headers, which may be large.
+//! Pages and counts of parked messages. A `ParkedEntry` leaves out bytes and headers, which may be large.
 
 use postgres_from_row::FromRow;
 use time::OffsetDateTime;

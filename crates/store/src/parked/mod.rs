@@ -94,8 +94,8 @@ impl ParkedTable {
         Ok(tried.await?)
     }
 
-    /// Adds messages, all or none. If the same message, or another one with its orders, is parked already, only its
-    /// counter rises. The call may wait for a moment, because messages are added one after another, and the row of a
+    /// Adds messages, all or none. A message that is parked already updates its row and counter; `add_message.sql` has
+    /// the rules. The call may wait for a moment, because messages are added one after another, and the row of a
     /// message that is being requeued is locked until that has ended. Adding them in turn ensures that no lower ID can
     /// appear later, so an action on all messages up to an ID handles only those that the operator has seen.
     pub async fn add(&self, records: &[ParkRecord]) -> Result<(), StoreError> {
@@ -157,6 +157,7 @@ impl ParkedTable {
 }
 
 pub(crate) fn parked_row(row: &Row) -> Result<ParkedRow, tokio_postgres::Error> {
+    // `add_one` writes JSON objects into these columns, so the text can be parsed.
     let json = |name: &str| row.try_get(name).map(|text| serde_json::from_str(text).unwrap_or_default());
     Ok(ParkedRow {
         id: row.try_get("id")?,

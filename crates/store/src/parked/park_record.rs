@@ -43,13 +43,14 @@ const DELIVERY_HEADERS: [&str; 6] = [
     "traceparent",
 ];
 
-/// Adds a message. If the same message, or another one with its orders, is parked already, only its counter rises.
+/// Adds a message, or updates the row that has it already. `add_message.sql` has the rules.
 pub(crate) async fn add_one(transaction: &Transaction<'_>, record: &ParkRecord) -> Result<(), Error> {
     let json = |map: &Map<String, Value>| serde_json::to_string(map).unwrap_or_else(|_| "{}".to_owned());
     let (properties, headers) = (json(&record.properties), json(&record.headers));
     let attempts = i32::try_from(record.attempts).unwrap_or(i32::MAX);
     let fingerprint = fingerprint(record);
     let reasons: Vec<&str> = ParkReason::codes_cleared_when_settled().collect();
+    // An empty list turns off the comparison by orders, which applies only to these reasons.
     let reasons = if reasons.contains(&record.reason.as_str()) { reasons } else { Vec::new() };
     let arguments: [&(dyn ToSql + Sync); 12] = [
         &record.reason,

@@ -1,5 +1,6 @@
--- Claims reminders that are due, and returns them. A reminder is needed if its order is pending with the same deadline. A reminder that is
--- not needed is ended at once, by setting `next_attempt_at` to null, and is returned with `is_needed` false.
+-- Claims reminders that are due, and returns them. A reminder is needed only if its order was created before the reminder's time, and is
+-- pending with the same deadline, which has not passed. A reminder that is not needed is ended at once, by setting `next_attempt_at` to
+-- null, and is returned with `is_needed` false.
 --
 -- $1: maximum number of reminders.
 -- $2: seconds for which no other process claims them.

@@ -19,7 +19,7 @@ recorded as (
       and (r.next_attempt_at is not null) is true
     returning result.*
 ),
--- The order may have ended or changed while its gateways were queried.
+-- The order may have ended or changed while its gateways were queried. During a watch, no event is written.
 announced as (
     insert into outbox (order_id, due_at, traceparent, event, event_id, data)
     select e.*

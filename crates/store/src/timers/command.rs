@@ -33,7 +33,7 @@ impl Timers {
         let mut held = HashSet::new();
         let done = self.client.transaction(async |transaction| {
             let lock = transaction.prepare_cached(include_str!("lock_timers.sql")).await?;
-            let command = transaction.prepare_cached(include_str!("command.sql")).await?;
+            let statement = transaction.prepare_cached(include_str!("command.sql")).await?;
             for row in transaction.query(&lock, &[&kinds, &subjects]).await? {
                 held.extend(id(&row)?);
             }
@@ -42,7 +42,7 @@ impl Timers {
             let dues: Vec<Option<OffsetDateTime>> = free.iter().map(|it| it.due.map(Deadline::instant)).collect();
             let data: Vec<Option<&str>> = free.iter().map(|command| command.data.as_deref()).collect();
             let versions: Vec<Option<i64>> = free.iter().map(|command| command.version).collect();
-            transaction.query(&command, &[&kinds, &subjects, &dues, &data, &versions, &trace]).await
+            transaction.query(&statement, &[&kinds, &subjects, &dues, &data, &versions, &trace]).await
         });
         done.await?;
         let reply = |command: &TimerCommand| match held.contains(&command.id) {

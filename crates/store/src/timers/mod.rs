@@ -66,6 +66,7 @@ impl Timers {
     /// Returns a page of armed timers whose due time and last change are both longer ago than the grace.
     pub async fn overdue(&self, page: &PageRequest) -> Result<TimerPage, StoreError> {
         let (due, id_after) = PageCursor::start(page.after.as_ref());
+        // Only the first page's ID has no colon, because it is empty.
         let (kind, subject) = id_after.split_once(':').unwrap_or_default();
         let (grace, count_max) = (page.grace.as_secs_f64(), bigint(page.orders_max));
         let statement = "select due_at::text as exact_deadline, kind || ':' || subject as id, kind, subject from timers

@@ -21,8 +21,8 @@ pub struct SampledItem {
     pub problem: Option<String>,
 }
 
-/// Returns the items of some watched orders: pending ones first, and among those the ones that Overdue would have
-/// closed. It only reads.
+/// Returns the items of some watched orders, by order ID and SKU. The sample prefers pending orders, and among those
+/// the ones with a decision. It only reads.
 pub async fn stock_sample(client: &Client, orders_max: u32) -> Result<Vec<SampledItem>, StoreError> {
     let sample = "
         with sample as materialized (

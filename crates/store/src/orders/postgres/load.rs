@@ -62,8 +62,8 @@ fn duplicate_orders(rows: &[Row]) -> Result<HashSet<OrderId>, tokio_postgres::Er
 
 /// Returns the order of a row with the row's payment.
 fn order_item(row: &Row) -> Result<ItemReply<LoadedOrder>, tokio_postgres::Error> {
-    let hold = |is_by_switch| if is_by_switch { Hold::Switch } else { Hold::FirstStart };
-    let hold = row.try_get::<_, Option<bool>>("is_held_by_switch")?.map(hold);
+    let hold_of = |is_by_switch| if is_by_switch { Hold::Switch } else { Hold::FirstStart };
+    let hold = row.try_get::<_, Option<bool>>("is_held_by_switch")?.map(hold_of);
     let trades = recorded_trade(row)?.into_iter().collect();
     let facts = match row.try_get("status")? {
         Some(status) => order_facts(row, status),

@@ -1,4 +1,4 @@
-//! Order store in PostgreSQL. No SQL type leaves this folder.
+//! Order store in PostgreSQL.
 //!
 //! | file or folder | topic |
 //! | --- | --- |
@@ -6,7 +6,7 @@
 //! | `locks` | transactions that lock their orders |
 //! | `settle` | closing orders, recording payments |
 //! | `payments` | reports about unpaid trades and unmatched money |
-//! | `remote` | rows about orders of the shop's service |
+//! | `remote` | rows about orders in the shop's own tables or service |
 
 mod early_timeouts;
 mod load;
@@ -125,13 +125,13 @@ impl OrderStore for PostgresStore {
         by: &Actor,
         trace: Option<&TraceParent>,
     ) -> StoreResult<ClosedOrder> {
-        let close = async |requests: &[CloseRequest]| {
+        let run = async |requests: &[CloseRequest]| {
             let columns = close::columns(by, trace, false);
             close::reply(self.locks.run(requests, |request| &request.id, close::CLOSE, columns).await?)
         };
         match self.spellings.translate(requests, |request| &mut request.id) {
-            Some(translation) => Ok(translation.reply(close(&translation.items).await?)),
-            None => close(requests).await,
+            Some(translation) => Ok(translation.reply(run(&translation.items).await?)),
+            None => run(requests).await,
         }
     }
 
@@ -140,24 +140,24 @@ impl OrderStore for PostgresStore {
     }
 
     async fn close_due(&self, ids: &[OrderId], by: &Actor, trace: Option<&TraceParent>) -> StoreResult<ClosedOrder> {
-        let close = async |ids: &[OrderId]| {
+        let run = async |ids: &[OrderId]| {
             let columns = close::columns_of(by, trace, false, |id| (id, None));
             close::reply(self.locks.run(ids, |id| id, close::CLOSE, columns).await?)
         };
         match self.spellings.translate(ids, |id| id) {
-            Some(translation) => Ok(translation.reply(close(&translation.items).await?)),
-            None => close(ids).await,
+            Some(translation) => Ok(translation.reply(run(&translation.items).await?)),
+            None => run(ids).await,
         }
     }
 
     async fn pay(&self, payments: &[Payment], by: &Actor, trace: Option<&TraceParent>) -> StoreResult<PaymentOutcome> {
-        let pay = async |payments: &[Payment]| {
+        let run = async |payments: &[Payment]| {
             let columns = pay::columns(by, trace);
             pay::reply(self.locks.run(payments, |payment| &payment.id, pay::PAY, columns).await?)
         };
         match self.spellings.translate(payments, |payment| &mut payment.id) {
-            Some(translation) => Ok(translation.reply(pay(&translation.items).await?)),
-            None => pay(payments).await,
+            Some(translation) => Ok(translation.reply(run(&translation.items).await?)),
+            None => run(payments).await,
         }
     }
 

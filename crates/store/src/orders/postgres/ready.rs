@@ -60,7 +60,8 @@ async fn as_fault_of_all(client: &Client, tried: Result<ServerTime, StoreError>)
         Err(StoreError::Refused(text)) => text,
         other => return other,
     };
-    // PostgreSQL reports a column of a wrong type as a missing operator. The name of the column helps more.
+    // PostgreSQL reports a column of a wrong type as a missing operator. The name of the column helps more. If the
+    // columns cannot be checked, PostgreSQL's text is kept.
     let unfit = unfit_columns(client).await.unwrap_or_default();
     Err(StoreError::Misconfigured(if unfit.is_empty() { problem } else { unfit.join("; ") }))
 }

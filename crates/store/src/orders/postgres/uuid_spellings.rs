@@ -52,7 +52,8 @@ impl UuidSpellings {
             if let Some(stored_id) = spellings.get(id) {
                 caller_ids.insert(stored_id.clone(), std::mem::replace(id, stored_id.clone()));
             }
-            // A second spelling of the same order gets no reply, so the caller loads it again.
+            // Of several spellings of one order, only the first item is kept. The reply goes to the last spelling that
+            // was translated, and the caller loads the others again.
             if seen.insert(id.clone()) {
                 translated.push(item);
             }

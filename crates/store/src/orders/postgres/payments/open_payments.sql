@@ -3,8 +3,8 @@
 -- $1: maximum number of payments.
 --
 -- The next query of each payment is put off by a quarter of the payment's age, from five seconds to six hours. A
--- payment of a pending order is due again at the order's deadline. If the order was extended after its deadline, the gateway
--- may have closed the trade, so the payment is queried a few times in the ten minutes after the extension. The search uses the time of the
+-- payment of a pending order is due again at the order's deadline. After any extension, the payment is also queried a few times
+-- within ten minutes, because the gateway may have closed the trade if the old deadline had passed. The search uses the time of the
 -- statement, because PostgreSQL cannot search an index by clock_timestamp(), which may differ per row.
 --
 -- Payments that began while their order was being closed are found, too. The trigger that refuses payments of ended

@@ -16,6 +16,7 @@ pub(crate) async fn record(client: &Client, notes: &[TradeNote]) -> Result<(), S
     let ids = texts(|note| note.id.as_str());
     let (gateways, trade_nos) = (texts(|note| &note.gateway), texts(|note| &note.trade_no));
     let findings = texts(|note| note.finding.as_str());
+    // Only missed trades have and use this delay, so the first one serves for all.
     let next_query_s = notes.iter().find_map(|note| note.next_query).unwrap_or_default().as_secs_f64();
     let exist: Vec<bool> = notes.iter().map(|note| note.exists).collect();
     let record = include_str!("trade_notes.sql");

@@ -217,7 +217,7 @@ announced as (
           from events) numbered
     group by part, bytes_part
 ),
--- Disputed payments wait for an operator.
+-- Payments with the verdicts `disputed`, `older` and `shared` wait for an operator.
 for_operator as (
     insert into refunds (refund_no, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason, state, problem)
     select case verdict when 'shared' then 'shared-' || md5(id || ' ' || gateway || ' ' || transaction_id)
