@@ -72,9 +72,9 @@ impl FromRow<'_, PgRow> for Timer {
 
 const COLUMNS: &str = "kind, subject, state, due_at, revision, data::text as data, fired_at, created_at, changed_at";
 
-/// Arms a timer, or moves it if it is armed already. The last call wins, and repeating a call changes nothing. When the
-/// timer is due, its event `timer.<kind>` is published together with `data` (JSON of at most 8,192 bytes). Returns the
-/// timer's revision.
+/// Arms a timer, or moves it if it is armed already. The last call wins. Repeating a call with `TimerDue::At` changes
+/// nothing, whereas `TimerDue::After` counts from each call. When the timer is due, its event `timer.<kind>` is
+/// published together with `data` (JSON of at most 8,192 bytes). Returns the timer's revision.
 ///
 /// Call it with the connection of the transaction that needs the timer: the timer is armed if and only if that commits.
 /// Consumers must tolerate a repeated event, which has the same ID.

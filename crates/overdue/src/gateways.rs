@@ -93,13 +93,14 @@ pub(crate) async fn agree(
     }
     let registered = store::registered_gateways(client).await?;
     gateways.assign(&registered, &store::table_places(client).await?);
-    let unknown = registered.iter().find(|known| known.is_default && !gateways.names().contains(&known.name));
-    match unknown {
-        Some(known) if takes_any_order => Err(Failure::settings(format!(
+    let default_without_settings =
+        registered.iter().find(|gateway| gateway.is_default && !gateways.names().contains(&gateway.name));
+    match default_without_settings {
+        Some(gateway) if takes_any_order => Err(Failure::settings(format!(
             "orders without a row in `payments` are paid at {} for all processes, but this process has no settings for \
              that gateway, so it could not settle them. Give it those settings, or, for all processes, run `overdue \
              gateway default none`",
-            known.name
+            gateway.name
         ))),
         _ => Ok(()),
     }

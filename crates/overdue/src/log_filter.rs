@@ -37,15 +37,15 @@ pub(crate) fn log_filter(text: &str) -> (EnvFilter, Vec<String>) {
     let (mut directives, mut words, mut ignored) = (Vec::new(), Vec::new(), Vec::new());
     let mut has_level = false;
     for part in text.split([',', ';']).map(str::trim).filter(|part| !part.is_empty()) {
-        let word = part.to_ascii_lowercase();
-        let part = LEVELS.iter().find(|(other, _)| *other == word).map_or(part, |(_, level)| level);
+        let lower_case = part.to_ascii_lowercase();
+        let part = LEVELS.iter().find(|(other, _)| *other == lower_case).map_or(part, |(_, level)| level);
         let is_module = |name: &str| name.replace("::", "").chars().all(|c| c.is_alphanumeric() || c == '_');
         let is_level = part.parse::<LevelFilter>().is_ok();
         has_level |= is_level;
+        let is_own_module = part.starts_with("overdue") && is_module(part);
+        let is_unambiguous = is_level || part.contains(['=', '[']) || is_own_module;
         match with_present_names(part).parse::<Directive>() {
-            Ok(directive)
-                if is_level || part.contains(['=', '[']) || (part.starts_with("overdue") && is_module(part)) =>
-            {
+            Ok(directive) if is_unambiguous => {
                 directives.push(directive);
             }
             Ok(directive) if is_module(part) => words.push((part, directive)),

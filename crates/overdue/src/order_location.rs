@@ -71,10 +71,10 @@ impl OrderLocation {
         }
     }
 
-    /// Checks the location when a process starts, and logs it. Fails if other processes of the deployment use another
-    /// location, or if this database is a copy of one that uses the same shop. `settles` is true if this process
-    /// settles orders; the first such process registers its location, and each warns of held orders in Overdue's
-    /// database.
+    /// Checks the location when a process starts, and logs a remote one. Fails if other processes of the deployment use
+    /// another location. `settles` is true if this process settles orders. The first such process registers its
+    /// location. Each fails if this database is a copy of one that uses the same shop, and warns of held orders in
+    /// Overdue's database.
     pub(crate) async fn agree(&self, client: &Client, settles: bool) -> Result<(), Failure> {
         if settles && let Err(error) = store::set_function_search_paths(client).await {
             tracing::warn!(%error, "functions in the database cannot find their tables: run `overdue migrate`");

@@ -28,11 +28,11 @@ pub(crate) async fn ownership(client: &Client, broker: &Broker) -> Result<Owners
     let Some(ours) = places.first() else {
         return Ok(Ownership::Unknown("PostgreSQL does not report its system identifier".to_owned()));
     };
-    let owners = match broker::compare_owner(broker, &[place(ours)]).await {
+    let owners = match broker::compare_owner(broker, &[identity(ours)]).await {
         // The mark names this server, but another database or schema. It is compared with all others on the server, to
         // find out whether its owner still exists.
         Ok(Some(own)) if matches!(own[..], [VhostOwner::OtherDatabase | VhostOwner::OtherSchema]) => {
-            broker::compare_owner(broker, &places.iter().map(place).collect::<Vec<_>>()).await
+            broker::compare_owner(broker, &places.iter().map(identity).collect::<Vec<_>>()).await
         }
         own => own,
     };
@@ -45,7 +45,8 @@ pub(crate) async fn ownership(client: &Client, broker: &Broker) -> Result<Owners
     })
 }
 
-/// Marks the virtual host as belonging to the database, unless it is marked for another one.
+/// Marks the virtual host as belonging to the database. Fails if it is marked for another one, if its owner is unknown,
+/// or if it has no owner and `others_consume` is true.
 pub(crate) async fn mark(client: &Client, broker: &Broker, topology: &Topology) -> Result<(), Failure> {
     match ownership(client, broker).await? {
         Ownership::Ours => Ok(()),
@@ -61,7 +62,7 @@ pub(crate) async fn mark(client: &Client, broker: &Broker, topology: &Topology) 
 
 /// Returns true if the due queues have consumers while no worker of this database runs. This database may then be a
 /// copy, and the consumers may be the workers of the original. The mark cannot show this, because a snapshot of a whole
-/// server has the same identity as the original.
+/// server has the same identity as the original. A failed query gives false, because it is no evidence of a copy.
 pub(crate) async fn others_consume(client: &Client, broker: &Broker, topology: &Topology) -> bool {
     let consumers = broker::due_consumers(topology, broker).await.unwrap_or(0);
     let has_no_worker = |processes: Vec<ProcessRow>| !processes.iter().any(|process| process.serves("worker"));
@@ -94,12 +95,12 @@ fn judge(places: &[TablePlace], owners: &[VhostOwner]) -> Ownership {
 /// identifier.
 pub(crate) async fn claim(client: &Client, broker: &Broker) -> Result<Option<()>, Failure> {
     match store::table_places(client).await?.first() {
-        Some(ours) => Ok(Some(broker::claim_vhost(broker, &place(ours)).await?)),
+        Some(ours) => Ok(Some(broker::claim_vhost(broker, &identity(ours)).await?)),
         None => Ok(None),
     }
 }
 
-fn place(place: &TablePlace) -> DatabaseIdentity {
+fn identity(place: &TablePlace) -> DatabaseIdentity {
     DatabaseIdentity { server: place.server.clone(), database: place.database, schema: place.schema }
 }
 

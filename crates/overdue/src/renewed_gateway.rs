@@ -45,7 +45,7 @@ impl RenewedGateway {
             returns_first_refusal: true,
             on_change: Some(|| tracing::info!("the changed keys of a payment gateway are in use")),
         };
-        let keys = Reloadable::with_options(Keys { gateway, contents: contents(&files) }, options);
+        let keys = Reloadable::with_options(Keys { gateway, contents: read_files(&files) }, options);
         Self { files, keys, build: Box::new(build) }
     }
 
@@ -54,16 +54,18 @@ impl RenewedGateway {
     }
 
     /// Makes a call, and repeats it with the changed keys if there are any and they may help.
-    async fn call<T, F: Future<Output = Result<T, GatewayFault>>>(&self, call: impl Fn(Gateway) -> F) -> F::Output {
+    async fn call<T, F: Future<Output = Result<T, GatewayFault>>>(&self, send: impl Fn(Gateway) -> F) -> F::Output {
         let read = |refused: &Keys| {
-            let contents = Some(contents(&self.files)).filter(|contents| *contents != refused.contents)?;
+            let contents = Some(read_files(&self.files)).filter(|contents| *contents != refused.contents)?;
             Some(Keys { gateway: (self.build)()?, contents })
         };
-        self.keys.call(|keys| call(Arc::clone(&keys.gateway)), verdict, read).await
+        self.keys.call(|keys| send(Arc::clone(&keys.gateway)), verdict, read).await
     }
 }
 
-fn contents(files: &[PathBuf]) -> Vec<Vec<u8>> {
+/// Returns the contents of each file. Those of an unreadable or irregular file are empty, which is harmless because the
+/// contents are only compared to detect a change.
+fn read_files(files: &[PathBuf]) -> Vec<Vec<u8>> {
     let read = |file: &PathBuf| if file.is_file() { std::fs::read(file).unwrap_or_default() } else { Vec::new() };
     files.iter().map(read).collect()
 }

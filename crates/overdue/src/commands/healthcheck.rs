@@ -32,7 +32,7 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     let client = builder.build().map_err(anyhow::Error::from)?;
     let failed = |error: reqwest::Error| {
         let timeout = error.is_timeout().then(|| format!("no response within {} s", TIMEOUT.as_secs()));
-        Failure::negative(format!("{url}: {}", timeout.unwrap_or_else(|| first_cause(&error))))
+        Failure::negative(format!("{url}: {}", timeout.unwrap_or_else(|| root_cause(&error))))
     };
     let response = client.get(&url).send().await.map_err(failed)?;
     let status = response.status();
@@ -45,7 +45,7 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
 }
 
 /// Returns the innermost cause of an error. The outer ones only repeat the URL.
-fn first_cause(mut error: &dyn Error) -> String {
+fn root_cause(mut error: &dyn Error) -> String {
     while let Some(cause) = error.source() {
         error = cause;
     }

@@ -1,5 +1,6 @@
 //! The subcommands of `overdue`, except `run`, `doctor` and `demo`, which are modules beside this one. `cli.rs` calls
-//! them. The private modules are parts of `publish` (`id_list`, `csv_quotes`) and of `shop` (`shop_service`).
+//! them. The private modules are parts of `publish` (`id_list`, `csv_quotes`) and of `shop` (`shop_service`, whose
+//! report `gateway` also uses).
 
 pub(crate) mod audit;
 pub(crate) mod console_password;

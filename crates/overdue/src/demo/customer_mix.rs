@@ -71,8 +71,8 @@ pub(super) fn timeout_s(number: u32, behaviour: Behaviour) -> u64 {
     if behaviour.acts() { seconds.max(TIMEOUT_OF_ACTING_MIN_S) } else { seconds }
 }
 
-/// Returns the behaviour of a customer. Of ten orders three are paid in the shop, one is paid at a gateway and one is
-/// cancelled. Some of the others have a trade.
+/// Returns the behaviour of a customer. The pattern repeats every 30 customers, who form ten groups of three. The
+/// `match` selects the group, and each of its two guards selects the first customer of a group.
 pub(super) fn behaviour(number: u32) -> Behaviour {
     match number / 3 % 10 {
         1 | 4 | 7 => Behaviour::Pay,

@@ -14,9 +14,9 @@ use crate::servers;
 /// Regular expression for the IDs of the orders of all demos in Overdue's tables.
 const ORDERS: &str = "^demo-[0-9a-f]{12}-[0-9]+$";
 
-/// Roles that must not run in other processes, because only the demo's own roles have the settings of its payment
-/// gateways.
-const SETTLING: [&str; 3] = ["relay", "worker", "sweep"];
+/// Roles that must not run in other processes, because only the demo's own roles have its lanes and the settings
+/// of its payment gateways.
+const EXCLUSIVE_ROLES: [&str; 3] = ["relay", "worker", "sweep"];
 
 /// Commands that create a database for the demo.
 const DATABASE_ADVICE: &str = "\
@@ -79,7 +79,7 @@ async fn refuse_watch(client: &Client) -> Result<(), Failure> {
 async fn refuse_other_processes(client: &Client) -> Result<(), Failure> {
     let processes = Processes::new(client.clone());
     let settling = async || -> Result<Vec<ProcessRow>, Failure> {
-        let settles = |process: &ProcessRow| SETTLING.iter().any(|role| process.serves(role));
+        let settles = |process: &ProcessRow| EXCLUSIVE_ROLES.iter().any(|role| process.serves(role));
         Ok(processes.all().await?.into_iter().filter(settles).collect())
     };
     let before = settling().await?;

@@ -87,6 +87,7 @@ pub(super) async fn serve(
         let line = |number| serve_line(shop, arrivals, number, closing, &visits);
         tokio::try_join!(line(0), line(1))?;
         let visits = visits.take();
+        // A timeout is not an error here, because the report lists whatever is still unsettled as a fault.
         tokio::time::timeout(SETTLED_WITHIN, wait_until_settled(shop, &visits)).await.unwrap_or(Ok(()))?;
         show_status("");
         Ok(visits)

@@ -12,8 +12,8 @@ use crate::failure::Failure;
 use crate::servers;
 use crate::settings::DatabaseSettings;
 
-/// Adds a finding for each fault. Returns the time of the database and the instant at which it was read, if the
-/// database responds.
+/// Adds a finding for each fault. Returns the time of the database and the instant at which it was read, or `None`
+/// if a fault of the connection or a failed query has ended the examination.
 pub(super) async fn examine(
     settings: &DatabaseSettings,
     local: &LocalSettings<'_>,

@@ -130,8 +130,8 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     }
 }
 
-/// Examines RabbitMQ. `clock` is the time of the database and the instant at which it was read, if the database
-/// responds.
+/// Examines RabbitMQ. `clock` is the time of the database and the instant at which it was read, if the database could
+/// be examined.
 async fn examine_broker(
     scope: &Scope,
     clock: Option<(OffsetDateTime, Instant)>,

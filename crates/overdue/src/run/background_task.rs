@@ -23,7 +23,7 @@ impl BackgroundTask {
         Self { stop, task }
     }
 
-    /// Stops the task and waits until its last data is stored.
+    /// Stops the task and waits until its last data is stored, but at most `STOP_TIMEOUT`.
     pub(super) async fn stop(self) {
         self.stop.cancel();
         let _ = tokio::time::timeout(STOP_TIMEOUT, self.task).await;

@@ -23,18 +23,19 @@ pub(super) async fn conflicting_process<F: Future<Output = Result<bool, StoreErr
     let mut before: Option<Vec<ProcessRow>> = None;
     while differs().await? {
         let rows: Vec<ProcessRow> = processes.all().await?.into_iter().filter(uses_setting).collect();
-        if rows.is_empty() || rows.iter().all(ProcessRow::is_silent) && begun.elapsed() >= grace {
+        let have_stopped = rows.iter().all(ProcessRow::is_silent) && begun.elapsed() >= grace;
+        if rows.is_empty() || have_stopped {
             break;
         }
         let before = before.get_or_insert_with(|| {
             tracing::info!("processes with other settings have not stopped cleanly; checking whether they still run");
             rows.clone()
         });
-        let is_same =
+        let is_same_beat =
             |row: &ProcessRow, old: &ProcessRow| (&row.heartbeat.id, row.seen_at) == (&old.heartbeat.id, old.seen_at);
         // `differs` is called again, because the new heartbeat may come from a process that has just stored the same
         // value as this process wants.
-        if let Some(row) = rows.iter().find(|row| !before.iter().any(|old| is_same(row, old)))
+        if let Some(row) = rows.iter().find(|row| !before.iter().any(|old| is_same_beat(row, old)))
             && differs().await?
         {
             return Ok(Some(format!("process {} on {}", row.heartbeat.pid, row.heartbeat.host)));

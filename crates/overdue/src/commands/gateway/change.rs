@@ -47,8 +47,9 @@ pub(super) async fn set_default(client: &Client, name: GatewayName, keeps_trades
         }
         // The trades at the previous gateway are kept, unless Overdue is still watching and has never settled an order.
         // In that case the shop alone handles the trades.
-        if !store::watch_period(client).await?.is_some_and(|period| period.is_first && period.mode() == Mode::Watching)
-        {
+        let period = store::watch_period(client).await?;
+        let has_only_watched = period.is_some_and(|period| period.is_first && period.mode() == Mode::Watching);
+        if !has_only_watched {
             keep_default_trades(client, &previous.name, name, keeps_trades).await?;
         }
     }

@@ -99,7 +99,8 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
                 true => (ParkedState::Dropped, "nothing was dropped"),
                 false => (ParkedState::Held, "nothing is parked"),
             };
-            view::list(&table.page(&filter, state, (0, i64::MAX), limit.into()).await?, json, if_empty)?;
+            let all_ids = (0, i64::MAX);
+            view::list(&table.page(&filter, state, all_ids, limit.into()).await?, json, if_empty)?;
             let (count, _) = table.count(&filter, state).await?;
             if count > limit.into() {
                 let advice = "--limit prints more, `overdue parked groups` counts them by reason";
@@ -157,11 +158,11 @@ impl Servers {
 
 /// Prints the number of messages that were changed, as in "3 messages dropped". If there were none, fails with a
 /// message that ends in `state_before`, as in "no such message is parked".
-fn report(count: u64, change: &str, state_before: &str) -> Result<(), Failure> {
+fn report(count: u64, verb: &str, state_before: &str) -> Result<(), Failure> {
     if count == 0 {
         return Err(Failure::negative(format!("no such message {state_before}")));
     }
-    print(format_args!("{count} message{} {change}", if count == 1 { "" } else { "s" }));
+    print(format_args!("{count} message{} {verb}", if count == 1 { "" } else { "s" }));
     Ok(())
 }
 

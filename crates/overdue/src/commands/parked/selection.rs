@@ -41,8 +41,9 @@ impl Selection {
     pub(super) fn check(&self) -> Result<(), Failure> {
         let Self { ids, reason, order, endpoint, event, newer_than, older_than, all } = self;
         let texts = [reason, order, endpoint, event];
-        let has_condition = !ids.is_empty() || texts.iter().any(|text| text.is_some());
-        if !has_condition && newer_than.is_none() && older_than.is_none() && !all {
+        let has_age = newer_than.is_some() || older_than.is_some();
+        let has_condition = !ids.is_empty() || texts.iter().any(|text| text.is_some()) || has_age;
+        if !has_condition && !all {
             let advice = "select messages by number, --reason, --order, --endpoint, --event, --newer-than or \
                           --older-than, or all with --all";
             return Err(Failure::settings(advice));

@@ -54,6 +54,7 @@ impl Customer {
                 true => Ok(VisitOutcome::Done),
                 false => Ok(VisitOutcome::TooLate),
             },
+            // These customers neither cancel nor pay twice in mall. They pay late instead, which also causes a refund.
             Behaviour::CancelAndPayAtGateway | Behaviour::PayTwice => self.pay_after_close().await,
         }
     }

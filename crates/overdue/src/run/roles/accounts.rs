@@ -9,8 +9,8 @@ use trace::Throttle;
 use worker::Gateways;
 
 /// Time between two readings of the registered accounts. An order whose trade is missing closes only after two reports
-/// of "no such trade", 30 s apart. This interval is much shorter, so a process notices a replaced account before it
-/// closes an order on the reports of the wrong account.
+/// of "no such trade", by default 30 s apart. This interval is much shorter, so a process notices a replaced account
+/// before it closes an order on the reports of the wrong account.
 const INTERVAL: Duration = Duration::from_secs(5);
 
 /// Keeps the gateways of this process in line with the registered accounts, which operators and other processes may
@@ -27,8 +27,8 @@ pub(super) async fn follow(client: Client, gateways: Gateways, shutdown: Cancell
 }
 
 /// Passes the registered accounts to the gateways. `places` identify this database, so that the gateways can recognise
-/// an account that another database registered, of which this one is a copy. The places never change, so they are read
-/// once.
+/// an account that another database registered, of which this one is a copy. They are read once, because the identity
+/// of this database does not change.
 async fn assign(client: &Client, gateways: &Gateways, places: &mut Option<Vec<TablePlace>>) -> Result<(), StoreError> {
     let places = match places {
         Some(places) => places,

@@ -60,9 +60,9 @@ const STEP_LOG_CONNECTIONS: usize = 1;
 const VITAL_CONNECTIONS: usize = 2;
 
 impl Roles {
-    /// Checks the settings and the servers, then starts the roles. It waits for a database that is unavailable, but not
-    /// for a broker, because some roles work without it. `only` names the roles; an empty list stands for all that the
-    /// settings allow.
+    /// Checks the settings and the servers, then starts the roles. It waits for a database that is unavailable, but
+    /// only briefly for a broker, because some roles work without it. `only` names the roles; an empty list stands for
+    /// all that the settings allow.
     pub(crate) async fn start(
         only: &[Role],
         settings: &RoleSettings,

@@ -25,6 +25,7 @@ pub(super) fn start(context: &Context<'_>, stores: &Stores, tidy: Client, tasks:
         orders = orders.through(context.store(&client, WatchingStore::new));
     }
     let (settings, gateways, shutdown) = (context.settings.sweep(), &context.gateways, context.shutdown.clone());
+    // `times` does not fail here, because `RoleSettings::check` has refused invalid ones.
     let remind_before = context.settings.reminders.times().ok().and_then(|times| times.longest());
     let search = search::run(context.orders.clone(), client.clone(), gateways.metrics(), context.mode(), remind_before);
     if let (Mode::Closing, Some(keep)) = (context.mode(), context.settings.retention.keep_orders) {
