@@ -35,7 +35,7 @@ static WRITTEN: AtomicU64 = AtomicU64::new(0);
 #[derive(Clone)]
 struct LogQueue(NonBlocking);
 
-/// Standard error. Counts the lines that were written to it.
+/// Standard error. Counts the lines that were written to it in `write_all`, which the thread calls once per line.
 struct LogOutput(Stderr);
 
 impl Write for LogQueue {

@@ -14,7 +14,7 @@ use signed::conformance::{Answer, Caller, Check, Defect, Verdict, every_path_che
 use crate::SignedHttpSettings;
 use crate::signed_http::{CloseBody, RefundBody, TradeBody, escape};
 
-/// Trades in a test system that the checks may use. Checks without a trade are skipped.
+/// Trades in a test system that the checks may use. If one is `None`, the checks that need it are skipped.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct ProbeTrades<'a> {
     /// Trade that can still be paid. The checks close it.
@@ -279,7 +279,8 @@ impl Service {
             let answer = answer?;
             // Status 409 is correct while the same refund is in progress, and is skipped. With the code
             // `refund_refused` it is a rejection, which fails the check.
-            if answer.status != 409 || code(&answer)? == "refund_refused" {
+            let is_in_progress = answer.status == 409 && code(&answer)? != "refund_refused";
+            if !is_in_progress {
                 self.check_refund(&answer)?;
                 accepted += 1;
             }
@@ -287,7 +288,7 @@ impl Service {
         if accepted == 0 {
             return Err("none of the refunds was accepted".to_owned());
         }
-        // The service may omit the refunded amount.
+        // The service may omit the refunded amount. `None` passes, because it is less than any amount.
         let (amount, refunded) = (paid.amount_minor, self.trade(&paid.trade_no).await?.refunded_minor);
         if refunded > amount { Err(format!("{refunded:?} of {amount:?} was refunded")) } else { Ok(()) }
     }
@@ -337,7 +338,7 @@ fn code(answer: &Answer) -> Result<String, String> {
     Ok(body["code"].as_str().unwrap_or_default().to_owned())
 }
 
-fn check_not_found(answer: &Answer, code: &str) -> Result<(), String> {
+fn check_not_found(answer: &Answer, expected: &str) -> Result<(), String> {
     check_status(answer, &[404])?;
-    is("code", &self::code(answer)?, &[code])
+    is("code", &code(answer)?, &[expected])
 }

@@ -144,7 +144,7 @@ pub(crate) async fn claim_timeouts(
     let timeouts = Vec::with_capacity(rows.len());
     let mut claimed = ClaimedTimeouts { count: rows.len(), last_row, timeouts, unsendable: Vec::new(), now };
     for row in rows {
-        match timeout(row) {
+        match validate(row) {
             Ok(timeout) => claimed.timeouts.push(timeout),
             Err(row) => claimed.unsendable.push(row),
         }
@@ -154,7 +154,7 @@ pub(crate) async fn claim_timeouts(
 
 /// Validates a row. Any service may write to the outbox, and a checkout must not fail because of an invalid value, so
 /// the values are checked here instead of by the table.
-fn timeout(row: TimeoutRow) -> Result<ClaimedTimeout, UnsendableRow> {
+fn validate(row: TimeoutRow) -> Result<ClaimedTimeout, UnsendableRow> {
     let TimeoutRow { id: row, kind, order_id, due_at, traceparent, .. } = row;
     let unsendable = |reason, detail: String| UnsendableRow { id: row, reason, detail };
     let kind: TimeoutKind =

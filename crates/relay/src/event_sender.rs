@@ -74,7 +74,7 @@ impl EventSender {
         let unconfirmed = PublishError::Unconfirmed(limit.as_millis());
         let mut sent = vec![(Err(unconfirmed.clone()), false); messages.len()];
         let (mut keys, mut places, mut groups) = (Vec::new(), Vec::new(), Vec::new());
-        for (group, messages) in group(messages, repeated, &silent, routes.as_ref()) {
+        for (group, messages) in into_groups(messages, repeated, &silent, routes.as_ref()) {
             let (own_places, messages): (Vec<usize>, Vec<OutgoingMessage>) = messages.into_iter().unzip();
             own_places.iter().for_each(|place| sent[*place] = (Ok(()), true));
             keys.push(group);
@@ -127,7 +127,7 @@ impl EventSender {
 }
 
 /// Divides messages into groups. `silent` has the types with a queue that does not respond.
-fn group(
+fn into_groups(
     messages: &[OutgoingMessage],
     repeated: usize,
     silent: &BTreeSet<&str>,

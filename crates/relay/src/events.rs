@@ -69,9 +69,9 @@ fn messages(
         return Ok(vec![message(&row.event, &row.event_id, &row.order_id, Deadline::at(row.due_at), data)?]);
     }
     let entries: Vec<BatchEntry<'_>> = serde_json::from_str(&row.data).map_err(not_json)?;
-    let mut message = |entry: &BatchEntry<'_>| {
+    let mut entry_message = |entry: &BatchEntry<'_>| {
         let time = entry.time.parse().map_err(|error: order::BadDeadline| (ParkReason::NotJson, error.to_string()))?;
         message(&entry.event, &entry.id, &entry.order_id, time, entry.data)
     };
-    entries.iter().map(&mut message).collect()
+    entries.iter().map(&mut entry_message).collect()
 }

@@ -137,7 +137,7 @@ impl Forwarder {
         if batch.publications.is_empty() {
             return results;
         }
-        let rows = self.outbox.row_kind();
+        let kind = self.outbox.row_kind();
         let repeated =
             batch.publications.iter().take(batch.repeated).map(|publication| publication.messages.len()).sum();
         let (mut sources, mut messages) = (Vec::with_capacity(batch.publications.len()), Vec::new());
@@ -165,11 +165,11 @@ impl Forwarder {
             self.metrics.failures.inc_by(failures as u64);
             let is_routed = is_routed.into_iter().all(|is_routed| is_routed);
             let messages = &messages[offset..offset + count];
-            results.add(rows, SentPublication { rows: row_ids, messages, trail, probe, results: own, is_routed });
+            results.add(kind, SentPublication { rows: row_ids, messages, trail, probe, results: own, is_routed });
             offset += count;
         }
         tracing::debug!(
-            ?rows,
+            rows = ?kind,
             sent = results.published.len(),
             messages = messages.len(),
             "rows of the outbox were published"

@@ -1,7 +1,7 @@
 -- Moves rows of the outbox that cannot be sent to the parked messages. Equal rows become one message, whose `times` is
 -- their number. $1: IDs of the rows. $2: reasons. $3: details.
--- An invalid order ID may be too long for an index, so `orders` gets its beginning; the body has all of it. A timeout gets the
--- routing key of the shortest lane, through which it returns if it is requeued.
+-- An invalid order ID may be too long for an index, so `orders` gets its beginning; the body has all of it for a timeout, and
+-- the data for an event. A timeout gets the routing key of the shortest lane, through which it returns if it is requeued.
 with unsendable as (
     select * from unnest($1::bigint[], $2::text[], $3::text[]) as unsendable (id, reason, detail)
 ),

@@ -36,7 +36,7 @@ pub(crate) struct SentPublication<'a> {
     /// Result of each message.
     pub(crate) results: Vec<Result<(), PublishError>>,
     /// True if every queue that responds has certainly received the messages, even the unconfirmed ones. False if they
-    /// may be stuck behind another message on the same channel; the rows are then sent again at once.
+    /// may be stuck behind another message on the same channel; unconfirmed rows are then sent again at once.
     pub(crate) is_routed: bool,
 }
 
@@ -51,7 +51,7 @@ pub(crate) struct PublicationResults {
     pub(crate) trail: Vec<TrailEntry>,
     /// Rows with a timeout that its lane refused.
     pub(crate) refused: Vec<i64>,
-    /// Rows that are sent later: a lane did not confirm their timeout, or too many events of refused types wait already.
+    /// Rows that are sent later: a lane did not confirm their timeout, or too many events of refused types wait.
     pub(crate) postponed: Vec<i64>,
     /// Rows with events that one queue did not accept, while the other queues have received them.
     pub(crate) refused_events: Vec<RefusedRow>,
@@ -110,6 +110,7 @@ impl PublicationResults {
         }
         self.published_messages += sent.results.iter().filter(|result| result.is_ok()).count();
         match (kind, errors().next()) {
+            // A confirmed probe goes to the last arm, because the other events of its row were not sent.
             (_, None) if sent.probe.is_none() => {
                 self.published.extend(sent.rows);
                 self.trail.extend(sent.trail);

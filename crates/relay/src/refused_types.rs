@@ -92,6 +92,7 @@ impl RefusedTypes {
             is_blocked: false,
         };
         let refused = self.0.entry(event_type.to_owned()).or_insert_with(new);
+        // Only the result of an attempt, or the first refusal of a series, delays the next attempt.
         if std::mem::take(&mut refused.awaits_result) || !refused.is_refused {
             refused.refusals += 1;
             refused.next_at = now + PROBES.nominal(refused.refusals);

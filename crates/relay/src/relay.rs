@@ -80,9 +80,9 @@ impl Relay {
             may_send_directly: true,
             silent_queues: BTreeMap::new(),
         };
-        let forward = |rows, sender| {
+        let forward = |kind, sender| {
             let (lanes, settings) = (self.lanes.clone(), self.settings.clone());
-            let outbox = Outbox::new(rows, lanes, settings, parking.clone(), refused.clone(), self.trail.clone());
+            let outbox = Outbox::new(kind, lanes, settings, parking.clone(), refused.clone(), self.trail.clone());
             let (confirm_timeout, pool) = (self.settings.confirm_timeout, self.pool.clone());
             Forwarder::new(outbox, sender, confirm_timeout, pool, self.metrics.clone()).run(shutdown.clone())
         };

@@ -5,8 +5,8 @@ use broker::{OutgoingMessage, PublishError, Publisher, SeparatePublisher};
 
 use crate::event_sender::SentMessage;
 
-/// Sends timeouts to their lanes. If a lane does not respond, RabbitMQ handles nothing else on the same channel, so each
-/// lane then gets a channel of its own.
+/// Sends timeouts to their lanes. If a lane does not respond, RabbitMQ handles nothing else on the same channel, so
+/// each lane then gets a channel of its own.
 pub(crate) struct TimeoutSender {
     publisher: Publisher,
     separate: SeparatePublisher,
@@ -55,6 +55,7 @@ impl TimeoutSender {
         let lane = |places: &Vec<usize>| places.iter().map(|place| messages[*place].clone()).collect();
         let lanes: Vec<Vec<OutgoingMessage>> = places.values().map(lane).collect();
         let results = self.separate.publish(limit, &lanes).await;
+        // `Unsent` is a placeholder, which the loop replaces for every message.
         let mut sent = vec![(Err(PublishError::Unsent(0)), true); messages.len()];
         for (place, result) in places.into_values().flatten().zip(results.into_iter().flatten()) {
             sent[place].0 = result;

@@ -38,7 +38,7 @@ impl Reconciler<'_> {
             let Some(local) = kept.get(id).map(|kept| kept.facts.status) else { continue };
             match (local, facts.status) {
                 (OrderStatus::Pending, OrderStatus::Pending) => pending.push(close_request(id, facts)),
-                (local, remote) if agrees(local, remote) => {}
+                (local, remote) if is_same_status(local, remote) => {}
                 (OrderStatus::Pending, OrderStatus::Closed) => closed.push(id.clone()),
                 (OrderStatus::Pending, remote) => ended.push((id.clone(), local, remote)),
                 _ => ended_locally.push(id.clone()),
@@ -66,7 +66,7 @@ impl Reconciler<'_> {
         for id in ids {
             let Some(local) = kept.get(id).map(|kept| kept.facts.status) else { continue };
             match reloaded.remove(id) {
-                Some(Ok(LoadResult::Order(facts))) if agrees(local, facts.status) => {}
+                Some(Ok(LoadResult::Order(facts))) if is_same_status(local, facts.status) => {}
                 // Some shops accept the payment of an order that Overdue has closed. It stays closed here, so that an
                 // operator decides about its payment.
                 Some(Ok(LoadResult::Order(facts)))
@@ -102,6 +102,7 @@ impl Reconciler<'_> {
     /// it just now; if it is still pending, the shop has reopened it, and an operator must act.
     async fn reject_reopened(&self, pending: &[CloseRequest]) -> Result<Replies, StoreError> {
         let mut replies = HashMap::new();
+        // A shop's tables have no idempotency keys, so a second close works there.
         if self.begun.is_some() {
             return Ok(replies);
         }
@@ -142,9 +143,9 @@ impl Reconciler<'_> {
         let closings: Vec<CloseRequest> = ids.iter().map(|id| close_request(id, &reported[id])).collect();
         let (mut by_overdue, mut by_shop, mut partial_failure) = (Vec::new(), Vec::new(), None);
         if let Some(begun) = self.begun {
-            let begun = begun.begun(ids).await?;
+            let notes = begun.begun(ids).await?;
             for closing in closings {
-                match begun.get(&closing.id) {
+                match notes.get(&closing.id) {
                     // Another process may still be closing the order, and will record the result itself.
                     Some(BegunClose { may_run: true, .. }) => {
                         replies.insert(closing.id.clone(), ItemReply::Later(UNANSWERED));
@@ -201,6 +202,6 @@ pub(crate) async fn settle_begun(
 
 /// Returns true if an order has the same status in Overdue's table and at the shop. An order that the shop itself has
 /// closed is cancelled in Overdue's table.
-fn agrees(local: OrderStatus, remote: OrderStatus) -> bool {
+fn is_same_status(local: OrderStatus, remote: OrderStatus) -> bool {
     local == remote || (local, remote) == (OrderStatus::Cancelled, OrderStatus::Closed)
 }

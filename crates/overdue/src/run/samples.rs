@@ -115,8 +115,8 @@ impl Collector for Samples {
         let help = "Log lines that were dropped because standard error was not read";
         page.counter("log_lines_dropped", help, dropped_lines())?;
         let mut pools = Vec::new();
-        for (name, state) in &self.pools {
-            let PoolState { open, idle, max, .. } = state();
+        for (name, probe) in &self.pools {
+            let PoolState { open, idle, max, .. } = probe();
             for (state, count) in [("used", open.saturating_sub(idle)), ("idle", idle), ("max", max)] {
                 pools.push((vec![("pool", (*name).to_owned()), ("state", state.to_owned())], count as f64));
             }

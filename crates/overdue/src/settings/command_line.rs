@@ -107,21 +107,23 @@ fn with_trimmed_variables(command: Command, variable: &dyn Fn(&OsStr) -> Option<
     let command = command.mut_args(|argument| {
         let Some(value) = argument.get_env().and_then(variable) else { return argument };
         let text = value.to_string_lossy();
-        let bare = match argument.get_value_delimiter() {
+        let trimmed = match argument.get_value_delimiter() {
             Some(delimiter) => bare(&text).split(delimiter).map(bare).collect::<Vec<_>>().join(&delimiter.to_string()),
             None => bare(&text).to_owned(),
         };
         // A pair of quotes is an empty value. Blanks alone are passed on, so that the error names the variable.
-        if value.is_empty() || (bare.is_empty() && !text.trim().is_empty()) {
+        let is_blank = text.trim().is_empty();
+        let is_pair_of_quotes = trimmed.is_empty() && !is_blank;
+        if value.is_empty() || is_pair_of_quotes {
             argument.env(Resettable::Reset)
-        } else if bare == text || bare.is_empty() || argument.is_hide_env_values_set() {
+        } else if trimmed == text || is_blank || argument.is_hide_env_values_set() {
             argument
         } else {
             // clap would read the untrimmed variable, so the variable is detached and the trimmed value becomes the
             // default. A default must be a static text; leaking it is harmless, because the process parses its command
             // line only once.
-            let bare: &'static str = bare.leak();
-            argument.env(Resettable::Reset).required(false).default_value(bare)
+            let trimmed: &'static str = trimmed.leak();
+            argument.env(Resettable::Reset).required(false).default_value(trimmed)
         }
     });
     command.mut_subcommands(|command| with_trimmed_variables(command, variable))

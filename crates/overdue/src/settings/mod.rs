@@ -1,5 +1,6 @@
 //! Command-line flags and environment variables, with a file for each part of the program. `#[arg(variable = …)]` ties
-//! a flag to its variable in `env.rs`, which also has its help text. Defaults are defined in the crates that use them.
+//! a flag to its variable in `env.rs`, which also has its help text. A default stands at its flag, or comes from the
+//! crate that uses the setting.
 
 mod authorities;
 mod broker;

@@ -62,6 +62,7 @@ pub(super) fn groups() -> Vec<Group> {
 
 /// Returns the test for a body: the order IDs that `read_body` finds in it, or the reason for which it is parked.
 fn test(comment: &str, body: &[u8], encoding: &str, field: &str) -> Test {
+    // An empty `field` does not parse, and gives the default: no configured field.
     let fields = field.parse::<IdFields>().unwrap_or_default();
     let mut test = json!({ "base64": BASE64.encode(body) });
     for (name, value) in [("content_encoding", encoding), ("id_field", field)] {

@@ -23,6 +23,7 @@ pub(super) fn groups() -> Vec<Group> {
         "reason": "the order was closed before the payment arrived",
     });
     let data = [(OrderClosed, closed), (OrderPaid, paid), (OrderExpiring, expiring), (PaymentLate, late)];
+    // All inputs are valid constants, so no `?` below drops a test.
     let tests = data.into_iter().filter_map(|(kind, mut data)| {
         (data["amount_minor"], data["currency"]) = (json!(1999), json!("CNY"));
         let (subject, time) = (OrderId::new("订单/842317").ok()?, "2026-11-22T08:30:00.5Z".parse::<Deadline>().ok()?);

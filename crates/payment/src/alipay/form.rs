@@ -26,6 +26,7 @@ const TIME: StaticFormatDescription = format_description!("[year]-[month]-[day] 
 
 /// Formats a time as `2014-07-24 03:07:50`.
 pub(super) fn beijing_text(at: OffsetDateTime) -> String {
+    // Formatting cannot fail, because `at` has every component of `TIME`.
     at.to_offset(BEIJING).format(TIME).unwrap_or_default()
 }
 

@@ -2,8 +2,8 @@
 //! (<https://opendocs.alipay.com/open/291/105974>).
 //!
 //! Alipay's responses contain no nonce and no time. An attacker who can write into the TLS connection could therefore
-//! replay an old response without being detected. The client verifies the signature, and that the response describes
-//! the requested trade.
+//! replay an old response without being detected. The client verifies the signature. It compares the number of the
+//! trade or refund with the requested one only in the result of a query.
 
 mod codes;
 mod form;

@@ -214,7 +214,7 @@ impl Client {
         }
         let fetched: Certificates = parse(response.body())?;
         let fetched = fetched.open(&self.api_v3_key)?;
-        // The list is signed with one of the keys that it contains.
+        // The list is signed with one of the keys that it contains, or with a known one.
         let signed = Signed::read(response.headers())?;
         let candidates = KeyRing::new(fetched.clone());
         let signer = candidates.find(signed.serial, now).or_else(|| self.keys.find(signed.serial, now));

@@ -103,7 +103,7 @@ impl Refusal {
         }
     }
 
-    /// Converts the error of any other call, after the caller has handled `NotFound`.
+    /// Converts an error that the caller does not handle itself. All but `Fault` become `Rejected`.
     pub(super) fn into_fault(self) -> GatewayFault {
         match self {
             Self::Fault(fault) => fault,

@@ -20,7 +20,7 @@ pub(super) const RULE: (&str, &str) = (
      and a trade of a combined payment has the form combined:COMBINED_NUMBER:NUMBER",
 );
 
-/// Characters that are not escaped in a path: all those of trade and refund numbers except `|`.
+/// Characters that are escaped in a path. Of those in trade and refund numbers, this is only `|`.
 const PATH: AsciiSet = NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'*');
 
 impl<'a> TradeNumber<'a> {

@@ -25,6 +25,7 @@ impl Outbox {
 
     /// Returns a batch for the forwarder of refused events. It begins with refused events whose next attempt is due,
     /// which are claimed here. The new events that the main forwarder of events has claimed and handed over follow.
+    /// Every batch that is not empty counts as full, so that the next pass begins at once.
     pub(super) async fn claim_refused_events(&self, connection: &mut PgConnection) -> Result<Batch, StatementError> {
         let new = self.refused.next_new();
         let Some(mut attempt) = self.refused.with_types(|types| types.next_attempt(Instant::now())) else {
