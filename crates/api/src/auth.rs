@@ -13,7 +13,7 @@ use http::header::AUTHORIZATION;
 use crate::service::OrderService;
 use crate::{Problem, ProblemKind};
 
-/// Delay of the response to a wrong token while wrong tokens keep arriving, so that nobody can guess the token quickly.
+/// Delay of the response to a wrong token while wrong tokens keep arriving, to slow down guessing.
 const WRONG_TOKEN_DELAY: Duration = Duration::from_secs(1);
 
 /// Admits requests with the right token. Without a configured token, only programs on this machine are admitted, and

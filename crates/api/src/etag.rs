@@ -32,6 +32,7 @@ pub(crate) fn tagged_as(request: &HeaderMap, tag: &str, body: String) -> Respons
 
 /// Serialises a body, with a line end for people who read it in a terminal.
 pub(crate) fn json_line(body: &impl Serialize) -> String {
+    // The bodies of this API have only texts as keys, so serialising them cannot fail.
     serde_json::to_string(body).unwrap_or_default() + "\n"
 }
 

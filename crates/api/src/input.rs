@@ -18,7 +18,7 @@ use crate::{Problem, ProblemKind};
 /// Maximum length of a reason, or of an operator's name or role. These texts are stored in the table `order_log`.
 pub(crate) const TEXT_CHARACTERS_MAX: usize = 500;
 
-/// Parses a JSON body. The parser's message names the field and the position, and quotes nothing of the body but names.
+/// Parses a JSON body. The error has the parser's message, which gives the position and may quote a value of the body.
 pub(crate) fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, Problem> {
     serde_json::from_slice(body).map_err(|error| {
         let detail = format!("the body is not the expected JSON: {error}");

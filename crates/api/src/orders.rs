@@ -1,4 +1,4 @@
-//! Requests that read orders. An order that is past its deadline is closed first.
+//! Requests that read orders. `show` first settles an order that is past its deadline.
 
 use std::sync::Arc;
 

@@ -16,7 +16,7 @@ pub struct Replica {
 /// Maximum time for a response from the replica. After that, the primary is queried.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Time for which a replica is not used after it failed to respond.
+/// Time for which a replica is not used after an error or a timeout.
 const PAUSE: Duration = Duration::from_secs(5);
 
 impl Replica {
@@ -26,8 +26,8 @@ impl Replica {
         Self { pool, paused_until: Mutex::new(None) }
     }
 
-    /// Returns the replica's result. `None` means that the primary must be queried, because the replica does not
-    /// respond, or because the order may not have been replicated yet.
+    /// Returns the replica's result. `None` means that the primary must be queried, because the replica has failed,
+    /// now or within `PAUSE`, or because the order may not have been replicated yet.
     pub(crate) async fn query<T>(
         &self,
         read: impl AsyncFnOnce(&mut PgConnection) -> Result<T, OrderError>,

@@ -62,13 +62,13 @@ pub(crate) async fn arm(
     let due = due(&timer)?;
     check_is_expected(&service, &id)?;
     let arm = async |connection: &mut PgConnection| {
-        let tag = outbox::lock_timer(connection, &id).await?.as_ref().map(tag);
-        let fails_if_none_match = tag.as_ref().is_some_and(|tag| matches_if_none_match(&headers, tag));
-        if fails_if_match(&headers, tag.as_deref()) || fails_if_none_match {
-            return Err(precondition_failed(&id, tag));
+        let current_tag = outbox::lock_timer(connection, &id).await?.as_ref().map(tag);
+        let fails_if_none_match = current_tag.as_ref().is_some_and(|tag| matches_if_none_match(&headers, tag));
+        if fails_if_match(&headers, current_tag.as_deref()) || fails_if_none_match {
+            return Err(precondition_failed(&id, current_tag));
         }
         outbox::arm_timer(connection, &id, due, timer.data.as_deref().map(RawValue::get)).await?;
-        Ok(tag.is_none())
+        Ok(current_tag.is_none())
     };
     // `in_transaction` returns `None` only for a repeated request with an idempotency key, and timers use no keys.
     let is_new = in_transaction(&service.pool, None, arm).await?.unwrap_or_default();
@@ -132,6 +132,7 @@ pub(crate) async fn fire(
 ) -> Result<Response, Problem> {
     check_is_expected(&service, &id)?;
     let make_due = async |connection: &mut PgConnection| Ok(outbox::make_timer_due(connection, &id).await?.is_some());
+    // Without an idempotency key, `in_transaction` never returns `None`.
     if in_transaction(&service.pool, None, make_due).await?.unwrap_or_default() {
         service.timers.fire_now(&id, SETTLE_WAIT).await;
     }

@@ -7,7 +7,7 @@ use shop::{Change, PgConnection, Request};
 
 use crate::{Problem, ProblemKind};
 
-/// Maximum time for which a request waits for a lock of another transaction.
+/// Time for which a change is retried while another transaction holds a lock.
 const LOCKED_WAIT: Duration = Duration::from_secs(2);
 
 /// Pause between two attempts, during which the request holds no connection.

@@ -31,7 +31,7 @@ pub(crate) async fn alarms(
 ) -> Result<Vec<Finding>, ManagementError> {
     let mut findings: Vec<Finding> = management.nodes().await?.iter().flat_map(node_findings).collect();
     let (queues, stuck) = stuck_queues(management, vhost).await?;
-    let advice = match may_stop_dead_lettering(&management.overview().await?.rabbitmq_version) {
+    let stuck_advice = match may_stop_dead_lettering(&management.overview().await?.rabbitmq_version) {
         false => "run `overdue topology declare`, which creates the queue or binding that is missing behind it",
         true => {
             "run `overdue topology declare`, which creates the queue or binding that is missing behind it. If nothing is missing, this version has stopped dead-lettering: restart the node that leads the queue, or all nodes one after the other"
@@ -41,7 +41,7 @@ pub(crate) async fn alarms(
         let object = format!("queue {}", queue.name);
         if stuck.contains(&queue.name) {
             let problem = format!("holds {} expired messages that no queue accepts", queue.held());
-            findings.push(Finding::new(&object, problem, advice));
+            findings.push(Finding::new(&object, problem, stuck_advice));
         }
         // Messages are delayed either by their publisher's header or by a policy for delayed retries. Only the header
         // is reported here, because `overdue topology verify` reports the policy.

@@ -209,8 +209,9 @@ fn consumer_finding(topology: &Topology, consumer: &ConsumerState) -> Option<Fin
 }
 
 /// Returns the problem of a binding that is not part of the topology, if it leads to or from one of Overdue's objects.
-/// Three kinds of bindings are harmless: the one that every queue has to the default exchange, those of subscribers to
-/// the exchange of events, and those of queues that Overdue has created for other lanes or in other versions.
+/// Four kinds of bindings are accepted: the one that every queue has to the default exchange, those of subscribers to
+/// the exchange of events, those that lead from a foreign exchange into one of Overdue's exchanges, and those of queues
+/// that Overdue has created for other lanes or in other versions.
 fn foreign_binding_problem(topology: &Topology, binding: &BindingState) -> Option<&'static str> {
     let is_own_exchange = |name: &str| topology.exchanges.iter().any(|exchange| exchange.name == name);
     let has_own_source = is_own_exchange(&binding.source) && binding.source != EVENTS_EXCHANGE;

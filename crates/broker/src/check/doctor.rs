@@ -77,7 +77,8 @@ async fn check_consuming(
             let QueueState { messages_ready, consumers, .. } = find_queue(queue, channel).await?;
             findings.extend(queue_finding(queue, messages_ready, consumers));
             // The right to consume is tested with `basic_get`, and only on an empty queue, so that no message is
-            // delayed. A message that arrives in this very moment is returned to the queue.
+            // delayed. A message that arrives in this very moment is returned to the queue. No role consumes
+            // `UNREADABLE_QUEUE`, so the user needs no right to it.
             if messages_ready == 0
                 && queue != UNREADABLE_QUEUE
                 && let Some(message) = channel.basic_get(queue.into(), BasicGetOptions::default()).await?

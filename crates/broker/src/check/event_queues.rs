@@ -31,6 +31,7 @@ pub async fn diagnose_events(
     management: Option<&Management>,
     refused: &RefusedEvents,
 ) -> Result<Vec<Finding>, BrokerError> {
+    // An error of the management API is dropped here, because `verify.rs` reports it in the same run of `doctor`.
     let loaded = match management {
         Some(management) => load(management, broker.vhost()).await.ok(),
         None => None,
@@ -122,12 +123,14 @@ impl BoundQueue<'_> {
             return Some(("does not respond, because too few of its nodes run".to_owned(), advice));
         }
         let overflow = self.state.effective("overflow").as_str().unwrap_or_default();
+        // With any other overflow, a full queue accepts the event and drops its oldest message.
+        let refuses_when_full = overflow.starts_with("reject-publish");
         let full = limit("max-length", messages_ready).map(|limit| format!("{messages_ready} of {limit} messages"));
         let full = full.or_else(|| {
             limit("max-length-bytes", message_bytes_ready)
                 .map(|limit| format!("{message_bytes_ready} of {limit} bytes"))
         });
-        let full = full.filter(|_| overflow.starts_with("reject-publish"))?;
+        let full = full.filter(|_| refuses_when_full)?;
         let advice = "start its consumer, or raise the limit; if no service needs the queue, delete it";
         Some((format!("is full ({full}) and refuses events"), advice))
     }

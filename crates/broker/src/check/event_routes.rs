@@ -31,8 +31,9 @@ impl EventRoutes {
     #[must_use]
     pub fn queues(&self, event_type: &str) -> Option<BTreeSet<&str>> {
         let bound = || self.bindings.iter().filter(|binding| topic_matches(&binding.routing_key, event_type));
-        let is_alone = !self.queues.contains(event_type) && bound().all(|binding| binding.destination_type == "queue");
-        is_alone.then(|| bound().map(|binding| binding.destination.as_str()).collect())
+        let is_addressable =
+            !self.queues.contains(event_type) && bound().all(|binding| binding.destination_type == "queue");
+        is_addressable.then(|| bound().map(|binding| binding.destination.as_str()).collect())
     }
 }
 

@@ -97,11 +97,11 @@ pub async fn compare_owner(
         Err(PublishError::Unroutable(_)) => Ok(false),
         result => result.map(|()| true),
     };
-    let is_routed: Vec<bool> = results.into_iter().map(is_routed).collect::<Result<_, _>>()?;
+    let routed: Vec<bool> = results.into_iter().map(is_routed).collect::<Result<_, _>>()?;
     // The first result is that of `UNBOUND`. Four results per identity follow, in the order of
     // `DatabaseIdentity::keys`.
-    let [is_all_routed, is_routed @ ..] = is_routed.as_slice() else { return Ok(None) };
-    Ok((!is_all_routed).then(|| is_routed.chunks(4).map(owner).collect()))
+    let [routes_every_key, of_identities @ ..] = routed.as_slice() else { return Ok(None) };
+    Ok((!routes_every_key).then(|| of_identities.chunks(4).map(owner).collect()))
 }
 
 /// Returns the owner, given which of an identity's four keys are bound. The most specific bound key decides.
@@ -128,6 +128,7 @@ async fn replace_mark(channel: &Channel, identity: &DatabaseIdentity) -> Result<
     channel.queue_delete(OWNER_QUEUE.into(), QueueDeleteOptions::default()).await?;
     let arguments = json!({ "x-queue-type": "quorum", "x-message-ttl": 0 });
     declare_queue(&Queue { name: OWNER_QUEUE.to_owned(), arguments }, channel).await?;
+    // The most specific key is bound first, so that a process of this database never reads half a mark as another's.
     for key in identity.keys().iter().rev() {
         let (options, arguments) = (QueueBindOptions::default(), FieldTable::default());
         channel.queue_bind(OWNER_QUEUE.into(), LANES_EXCHANGE.into(), key.as_str().into(), options, arguments).await?;

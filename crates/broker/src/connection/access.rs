@@ -47,6 +47,7 @@ impl Access {
         }
         let identity = identity_files.iter().flat_map(|(certificate, key)| [certificate, key]);
         let files = authorities.chain(identity);
+        // `tls` has just read these files without an error. A file that has vanished since counts as empty.
         let files = files.map(|file| std::fs::read(file).unwrap_or_default());
         let sources = std::iter::once(url.expose_secret().as_bytes().to_vec()).chain(files).collect();
         Ok(Self { uri, nodes, tls, connect_timeout, sources })

@@ -135,11 +135,11 @@ fn after_hosts(text: &str) -> &str {
 
 /// Returns the URL with the first host alone, and the other hosts.
 fn without_other_hosts(text: &str) -> (String, Vec<&str>) {
-    let (authority, end) = authority(text);
-    let hosts = text[authority..end].rfind('@').map_or(authority, |at| authority + at + 1);
-    let mut all = text[hosts..end].split(',');
+    let (start, end) = authority(text);
+    let hosts_start = text[start..end].rfind('@').map_or(start, |at| start + at + 1);
+    let mut all = text[hosts_start..end].split(',');
     let first = all.next().unwrap_or_default();
-    (format!("{}{first}{}", &text[..hosts], &text[end..]), all.collect())
+    (format!("{}{first}{}", &text[..hosts_start], &text[end..]), all.collect())
 }
 
 fn host_and_port(url: &Url, scheme: &AMQPScheme) -> Result<(String, u16), String> {

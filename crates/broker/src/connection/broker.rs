@@ -112,7 +112,7 @@ impl Broker {
         self.access.current().nodes.iter().all(|(host, _)| is_local(host))
     }
 
-    /// Reads the files again. Returns `None` if nothing has changed since `tried` was read.
+    /// Reads the files again. Returns `None` if they are unusable, or nothing has changed since `tried` was read.
     fn changed_access(&self, tried: &Access) -> Option<Access> {
         let url = match &self.url_file {
             Some(file) => text::bare(&text::read_again(file)?).into(),
@@ -191,12 +191,13 @@ impl Broker {
             let mut uri = access.uri.clone();
             uri.query.frame_max = uri.query.frame_max.or(frame_bytes_max);
             (uri.authority.host, uri.authority.port) = nodes[node].clone();
+            let was_refused = failure.as_ref().is_some_and(|failure| !failure.is_outage());
             match self.connect_to(uri, &access.tls, purpose).await {
                 Ok(connection) => {
                     self.node.store(node, Ordering::Relaxed);
                     return Ok(connection);
                 }
-                Err(error) if error.is_outage() && failure.as_ref().is_some_and(|failure| !failure.is_outage()) => {}
+                Err(error) if error.is_outage() && was_refused => {}
                 Err(error) => failure = Some(error),
             }
         }

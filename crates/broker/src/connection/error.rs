@@ -69,8 +69,8 @@ pub enum BrokerError {
     Protocol(String),
 }
 
-/// Maximum number of connections that a process with all roles has at a time: for consumers, for publishers, for
-/// events, and for a check.
+/// Number of connections that a process with all roles needs: for consumers, for publishers, for events, and for a
+/// check. After a queue has refused messages or not responded, the relay opens more (`SeparatePublisher`).
 const CONNECTIONS_MAX: usize = 4;
 
 impl BrokerError {

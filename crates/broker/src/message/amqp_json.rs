@@ -1,6 +1,6 @@
-//! Conversion of AMQP properties and headers to JSON and back, without loss, so that a parked message can be stored in
-//! PostgreSQL and published again. Texts, whole numbers, booleans and lists keep their form. Each other value is
-//! written as `{"type": …, "value": …}`, with the letter that AMQP gives to its type.
+//! Conversion of AMQP properties and headers to JSON, and of headers back, so that a parked message can be stored in
+//! PostgreSQL and published again. Texts, whole numbers, booleans, lists and null keep their form, but whole numbers
+//! return with 64 bits. Each other value is written as `{"type": …, "value": …}`, with AMQP's letter for its type.
 
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use lapin::BasicProperties;

@@ -33,19 +33,19 @@ pub(crate) fn compression_of(properties: &BasicProperties) -> Option<String> {
 pub(crate) fn decompressed<'a>(compression: Option<&str>, body: &'a [u8]) -> Result<Cow<'a, [u8]>, DecodeError> {
     let name = compression.unwrap_or_default().split([':', ',', ';']).next().unwrap_or_default();
     let name = name.trim().to_ascii_lowercase();
-    let mut decompressed = Vec::new();
-    // One byte more than allowed shows that the body is too large.
+    let mut output = Vec::new();
+    // The output is cut one byte after the maximum, by which the caller recognises a body that is too large.
     let limit = BODY_BYTES_MAX as u64 + 1;
     let read = match name.as_str() {
         // The body's first bytes decide the format, because Celery's library kombu labels zlib as `application/x-gzip`.
         "gzip" | "x-gzip" | "application/x-gzip" | "application/gzip" | "deflate" | "zlib" => {
             if body.starts_with(&GZIP_MAGIC) {
-                MultiGzDecoder::new(body).take(limit).read_to_end(&mut decompressed)
+                MultiGzDecoder::new(body).take(limit).read_to_end(&mut output)
             } else if name == "deflate" && !has_zlib_header(body) {
                 // Some libraries, such as .NET's `DeflateStream`, leave out the header of zlib.
-                DeflateDecoder::new(body).take(limit).read_to_end(&mut decompressed)
+                DeflateDecoder::new(body).take(limit).read_to_end(&mut output)
             } else {
-                ZlibDecoder::new(body).take(limit).read_to_end(&mut decompressed)
+                ZlibDecoder::new(body).take(limit).read_to_end(&mut output)
             }
         }
         // A body that is valid UTF-8 counts as uncompressed, even if the properties name an unsupported compression.
@@ -55,7 +55,7 @@ pub(crate) fn decompressed<'a>(compression: Option<&str>, body: &'a [u8]) -> Res
         _ => return Ok(Cow::Borrowed(body)),
     };
     read.map_err(|error| DecodeError::NotCompressed(name, error.to_string()))?;
-    Ok(Cow::Owned(decompressed))
+    Ok(Cow::Owned(output))
 }
 
 /// First bytes of gzip's format.

@@ -155,10 +155,9 @@ impl OutgoingMessage {
 /// the death `expired`, it left its lane and found no due queue. Any other reason of the broker, such as
 /// `delivery_limit`, is kept.
 fn reason_of_broker(death_reason: Option<String>, routing_key: &str) -> String {
+    let is_event_or_command = endpoint_of_key(routing_key).is_some() || routing_key == COMMANDS_QUEUE;
     match death_reason.as_deref() {
-        None | Some("expired") if endpoint_of_key(routing_key).is_some() || routing_key == COMMANDS_QUEUE => {
-            ParkReason::Unroutable.code().to_owned()
-        }
+        None | Some("expired") if is_event_or_command => ParkReason::Unroutable.code().to_owned(),
         None | Some("expired") if kind_and_shard(routing_key).is_err() => ParkReason::UnknownKind.code().to_owned(),
         None | Some("expired") => ParkReason::Unroutable.code().to_owned(),
         Some(reason) => reason.to_owned(),

@@ -25,6 +25,7 @@ const DETAIL_CHARACTERS_MAX: usize = 2_000;
 fn republished_properties(original: &BasicProperties, mut headers: FieldTable) -> BasicProperties {
     let number = |number: Option<u64>| number.map(|number| number.to_string());
     let text = |text: &Option<ShortString>| text.as_ref().map(|text| text.as_str().to_owned());
+    // `queues/confirms.rs` sets this `app_id` on each message of Overdue, whose properties need not be preserved.
     let is_foreign = original.app_id().as_ref().is_none_or(|app| app.as_str() != "overdue");
     let mut as_headers = vec![(ORIGINAL_ID_HEADER, text(original.message_id()))];
     if is_foreign {

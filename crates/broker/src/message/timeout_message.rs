@@ -119,8 +119,8 @@ impl TimeoutMessage {
         self.tag
     }
 
-    /// Returns the lane that the routing key names. For a message that was published directly to the due queue: its
-    /// whole key.
+    /// Returns the first word of the routing key: the lane, `now`, or `overdue` if the key is the name of a due queue,
+    /// to which the message was published directly.
     #[must_use]
     pub fn lane(&self) -> &str {
         self.routing_key.split_once('.').map_or(&self.routing_key, |(lane, _)| lane)
@@ -205,7 +205,8 @@ impl TimeoutMessage {
     #[must_use]
     pub fn delayed(&self, ids: &[TimeoutId], hop: Hop, attempts: &Attempts) -> OutgoingMessage {
         let has_deadlines = self.content.as_ref().is_ok_and(|content| content.deadlines.is_some());
-        let keeps_body = self.has_one_entry() && (!has_deadlines || self.deadlines().is_some());
+        let has_untrusted_deadlines = has_deadlines && self.deadlines().is_none();
+        let keeps_body = self.has_one_entry() && !has_untrusted_deadlines;
         let body = if keeps_body { None } else { Some(wire::encode_ids(ids)) };
         let mut headers = retry_headers(self.properties.headers().as_ref());
         insert_attempts(&mut headers, ATTEMPT_HEADER, attempts);

@@ -48,6 +48,7 @@ impl WebhookMessage {
         let Delivery { data: body, properties, delivery_tag: tag, .. } = delivery;
         let attempts =
             properties.headers().as_ref().map_or_else(Attempts::default, |headers| attempts(headers, ATTEMPT_HEADER));
+        // A body that is not a CloudEvent is delivered all the same, and has no attributes.
         let event = serde_json::from_slice(&body).unwrap_or_default();
         Self { endpoint: endpoint.to_owned(), event, body, properties, attempts, tag }
     }

@@ -1,4 +1,4 @@
-//! Routing keys and names of queues. Both consist of the lane, the kind of timeout and the shard, which is one of
+//! Routing keys and names of queues. A timeout's key consists of the lane, the kind and the shard, which is one of
 //! several queues that share the load. Foreign publishers are programs other than Overdue, such as the shop's service.
 
 use std::fmt::Display;

@@ -13,7 +13,7 @@ struct Headers<'a> {
 
 /// Returns the properties with as many headers as fit into `bytes_max`, and with `LEFT_OUT_HEADER`. The smallest
 /// headers are kept first, so that those that the broker adds when it dead-letters a message survive. Returns `None` if
-/// there are no headers to leave out.
+/// there are no headers, or if the properties do not fit even without them.
 pub(super) fn without_largest_headers(properties: &[u8], bytes_max: usize) -> Option<Vec<u8>> {
     let Headers { before, entries, after } = Headers::find(properties)?;
     let mut note = Vec::new();
@@ -22,19 +22,19 @@ pub(super) fn without_largest_headers(properties: &[u8], bytes_max: usize) -> Op
     let mut room = bytes_max.checked_sub(before.len() + 4 + note.len() + after.len())?;
     let mut by_size: Vec<usize> = (0..entries.len()).collect();
     by_size.sort_by_key(|&index| entries[index].len());
-    let mut kept = vec![false; entries.len()];
+    let mut is_kept = vec![false; entries.len()];
     for index in by_size {
         let Some(rest) = room.checked_sub(entries[index].len()) else { break };
-        (room, kept[index]) = (rest, true);
+        (room, is_kept[index]) = (rest, true);
     }
-    let kept = entries.iter().zip(kept).filter(|(_, kept)| *kept).flat_map(|(entry, _)| *entry);
+    let kept = entries.iter().zip(is_kept).filter(|(_, is_kept)| *is_kept).flat_map(|(entry, _)| *entry);
     let table: Vec<u8> = kept.copied().chain(note).collect();
     Some([before, &length(&table), &table, after].concat())
 }
 
 impl<'a> Headers<'a> {
-    /// Finds the headers in `properties`, which are flags and list. Only the content type and the content encoding can
-    /// precede them.
+    /// Finds the headers in `properties`: two bytes of flags, and then the value of each property whose flag is set.
+    /// Only the content type and the content encoding can precede the headers.
     fn find(properties: &'a [u8]) -> Option<Self> {
         let mut rest = Reader(properties);
         let flags = rest.u16()?;
