@@ -273,9 +273,9 @@ impl Ledger {
     }
 
     /// Changes a trade, if it exists.
-    fn change(&self, trade_no: &str, change: impl FnOnce(&mut TradeEntry)) {
+    fn change(&self, trade_no: &str, edit: impl FnOnce(&mut TradeEntry)) {
         if let Some(trade) = self.entries().trades.get_mut(trade_no) {
-            change(trade);
+            edit(trade);
         }
     }
 

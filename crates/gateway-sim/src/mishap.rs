@@ -16,7 +16,8 @@ pub enum Call {
     RefundQuery(u32),
 }
 
-/// Mishap that can be planned for a call.
+/// Mishap that can be planned for a call. A gateway ignores the planned mishaps that it does not simulate: `wechat.rs`
+/// simulates most of them, `alipay.rs` and `service.rs` fewer.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Mishap {

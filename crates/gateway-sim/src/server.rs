@@ -111,7 +111,7 @@ impl Simulator {
         self.shared.hooks.events()
     }
 
-    /// Signs all further responses with this key.
+    /// Signs all further responses and notifications of WeChat Pay with this key.
     pub fn sign_with(&self, signer: Signer) {
         self.shared.knobs().signer = signer;
     }
@@ -121,7 +121,7 @@ impl Simulator {
         self.shared.knobs().delay = delay;
     }
 
-    /// Applies a mishap to all further calls. `None` ends that.
+    /// Applies a mishap to all further queries, closes and refunds. `None` ends that.
     pub fn outage(&self, mishap: Option<Mishap>) {
         self.shared.knobs().outage = mishap;
     }

@@ -53,21 +53,21 @@ pub(crate) async fn answer(state: &Shared, request: &SimRequest, path: &[&str]) 
         }
         (Method::POST, ["v3", "combine-transactions", "out-trade-no", combined, "close"]) => {
             let trade = state.ledger.parts_of(combined).into_keys().next().unwrap_or_default();
-            let close = |mishaps: &[Mishap]| close_combined(state, combined, &body, mishaps);
-            attempt(state, &trade, "close combined", Call::Close, close).await
+            let work = |mishaps: &[Mishap]| close_combined(state, combined, &body, mishaps);
+            attempt(state, &trade, "close combined", Call::Close, work).await
         }
         (Method::POST, ["v3", "refund", "domestic", "refunds"]) => {
             let trade_no = state.ledger.trade_with(&text("transaction_id"));
             let trade_no = trade_no.unwrap_or_else(|| text("out_trade_no"));
             let (refund_no, amount) = (text("out_refund_no"), body["amount"]["refund"].as_i64().unwrap_or(0));
             let reason = text("reason");
-            let refund = |mishaps: &[Mishap]| refund(state, &refund_no, &trade_no, (amount, &reason), mishaps);
-            attempt(state, &trade_no, "refund", Call::Refund, refund).await
+            let work = |mishaps: &[Mishap]| refund(state, &refund_no, &trade_no, (amount, &reason), mishaps);
+            attempt(state, &trade_no, "refund", Call::Refund, work).await
         }
         (Method::GET, ["v3", "refund", "domestic", "refunds", refund_no]) => {
             let trade_no = state.ledger.trade_of(refund_no).unwrap_or_default();
-            let query = |_: &[Mishap]| describe_refund(state, refund_no, state.ledger.query_refund(refund_no));
-            attempt(state, &trade_no, "refund query", Call::RefundQuery, query).await
+            let work = |_: &[Mishap]| describe_refund(state, refund_no, state.ledger.query_refund(refund_no));
+            attempt(state, &trade_no, "refund query", Call::RefundQuery, work).await
         }
         _ => Some(Reply::new(404, Vec::new())),
     }

@@ -51,7 +51,7 @@ impl Mall {
         Ok(count.fetch_one(&self.pool).await? > 0)
     }
 
-    /// Returns all orders.
+    /// Returns all orders, without the deleted one that `open` in `mall.rs` inserts.
     pub async fn orders(&self, timeouts: Timeouts) -> Result<Vec<StoredOrder>, sqlx::Error> {
         let rows: Vec<(u64, String, i32, i64, i64)> = sqlx::query_as(
             "select cast(id as unsigned), order_sn, status,

@@ -85,7 +85,7 @@ impl Value {
         })
     }
 
-    /// Returns a decimal number: an integer if it has no digits after the point. `sum()` returns such numbers.
+    /// Returns a decimal number: an integer if its fraction is zero or missing. `sum()` returns such numbers.
     fn decimal(text: String) -> Self {
         let (whole, fraction) = text.split_once('.').unwrap_or((&text, ""));
         match whole.parse() {

@@ -101,14 +101,15 @@ impl Verdict {
 pub struct CloseRules {
     /// Minimum age at which a trade is closed at the gateway.
     pub min_close_age: Duration,
-    /// Delay until the next query while the customer is paying; at least five seconds.
+    /// Delay until the next query while the customer is paying. Gateways require at least five seconds.
     pub user_paying_wait: Duration,
     /// Minimum time between two responses "no such trade" before they count as proof.
     pub not_found_gap: Duration,
     /// Time for which a gateway must report "no such trade" for a trade that it had confirmed, before the order is
     /// parked for an operator. The delay allows for servers of the gateway that do not have the trade yet.
     pub denied_for: Duration,
-    /// Time after its creation during which a trade that is missing at the gateway may still appear there.
+    /// Time after its creation during which a trade that is missing at the gateway may still appear there, and
+    /// after which a trade that the gateway cannot close has expired. A payment's own `payable_until` takes precedence.
     pub payable_for: Duration,
 }
 

@@ -50,7 +50,8 @@ pub enum Decision<'a> {
     Ask(Vec<&'a PaymentFacts>),
     /// Close the order: it is pending, past this deadline and certainly unpaid.
     Close(Deadline),
-    /// Record this payment. The order becomes paid, or, if it has ended already, the money is refunded.
+    /// Record this payment. The order becomes paid. If it has ended already, the money is refunded, unless the order
+    /// accepts late payments and can be revived.
     Pay(&'a PaymentFacts, &'a Receipt),
     /// Wait, because a gateway cannot be called now, for any order; the text gives the reason.
     Hold(&'a str),

@@ -20,8 +20,7 @@ pub enum BadLane {
     OutOfRange(String),
 }
 
-/// Converts to whole milliseconds, rounded up: a message that left its lane before the deadline would have to wait
-/// again.
+/// Converts to whole milliseconds, rounded up, so that no TTL or wait becomes shorter by the conversion.
 pub(crate) fn round_up_to_ms(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX)
 }

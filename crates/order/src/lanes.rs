@@ -7,8 +7,8 @@ use crate::{Lane, Shards};
 /// All lanes of a deployment, and the rules for choosing the lane of a message.
 ///
 /// RabbitMQ expires messages only at the head of a queue, so a message may wait longer than planned, for those ahead of
-/// it. Each message therefore leaves its last lane a little before its due time (by the margin), and the worker holds
-/// it for the rest.
+/// it. Each message therefore leaves its last lane a little before its due time (by at most the margin), and the
+/// worker holds it for the rest.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Lanes {
     /// Lanes of Overdue's own messages, shortest first.
@@ -169,7 +169,7 @@ impl Lanes {
 
     /// Chooses a lane for a wait of about this long, in one hop: the shortest lane that allows such a wait, or else the
     /// longest of all. Messages ahead of it may delay the message by at most the difference between the lane's TTL and
-    /// the wait. It never delays other messages.
+    /// the wait. It makes no message late whose lane `choose` has returned.
     #[must_use]
     pub fn at_least(&self, wait: Duration) -> Hop {
         let wait_ms = round_up_to_ms(wait);

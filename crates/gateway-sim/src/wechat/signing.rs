@@ -16,6 +16,7 @@ pub(super) fn encrypted(plain: &[u8], associated_data: &str) -> Value {
     let mut data = plain.to_vec();
     let key = UnboundKey::new(&AES_256_GCM, API_V3_KEY.as_bytes()).map(LessSafeKey::new);
     let nonce_bytes = Nonce::try_assume_unique_for_key(nonce.as_bytes());
+    // No step fails, because the key has 32 bytes and the nonce 12.
     if let (Ok(key), Ok(nonce)) = (key, nonce_bytes) {
         let _ = key.seal_in_place_append_tag(nonce, Aad::from(associated_data.as_bytes()), &mut data);
     }

@@ -115,7 +115,7 @@ pub(crate) async fn apply(
             })?;
         }
     }
-    // A trial has skipped `set`, so the orders are unchanged and there is nothing to verify.
+    // `None` means that a trial has skipped `set`, so the orders are unchanged and there is nothing to verify.
     if matched.is_none() {
         return Ok(());
     }

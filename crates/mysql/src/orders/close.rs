@@ -29,11 +29,13 @@ use crate::connection::{Blame, ShopError, ShopFault};
 pub enum CloseResult {
     /// The order is closed, with everything that belongs to a close.
     Closed,
-    /// The order has changed since it was loaded, so nothing was done.
+    /// Nothing was done, and the order must be loaded again: it has changed since it was loaded, or the database failed
+    /// before its close.
     Changed,
     /// The server has refused a statement for this order, for the reason in the text. Others were closed meanwhile.
     Refused(String),
-    /// Another transaction holds a row that the close changes. Nothing was done.
+    /// Nothing was done, usually because another transaction holds a row that the close changes. A refusal also counts
+    /// as this unless it is certain that this order is at fault.
     Locked(String),
     /// The database failed. It is unknown whether the order was closed.
     Unknown,
@@ -75,7 +77,8 @@ impl ShopDatabase {
         orders: &[(OrderId, String)],
     ) -> Result<(OffsetDateTime, HashMap<OrderId, CloseResult>), ShopError> {
         let begun = Instant::now();
-        // The last time that the database has reported, and the instant of that report.
+        // The last time that the database has reported, and the instant of that report. Until a part succeeds, it is
+        // the time of this process.
         let mut clock = (OffsetDateTime::now_utc(), begun);
         let mut untried: VecDeque<Part<'_>> = parts(orders).into();
         let (mut results, mut failed, mut has_success) = (HashMap::new(), Vec::new(), false);

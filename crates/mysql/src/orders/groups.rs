@@ -77,6 +77,7 @@ impl Snapshot {
             orders: waiting().map(|(id, row)| (id.to_string(), row.deadline.to_string(), row.amount.minor)).collect(),
             trades: trades.collect(),
         };
+        // Serializing cannot fail, because a group has only texts and numbers.
         let revision = serde_json::to_string(&group).unwrap_or_default();
         let latest = waiting().map(|(_, row)| row.deadline).max();
         let order = |(id, row): &(OrderId, &OrderRow)| {

@@ -18,7 +18,8 @@ use crate::value::{Row, Value};
 /// Maximum number of orders that one statement reads.
 const LOAD_MAX: usize = 512;
 
-/// State of orders at one moment, and of all others with which they share a trade.
+/// Orders, and all others with which they share a trade. `read` needs several queries, so orders that are not locked
+/// may change in between.
 #[derive(Debug, Clone)]
 pub(crate) struct Snapshot {
     /// Time of the database after the queries.

@@ -40,8 +40,8 @@ impl ShopDatabase {
         matches!(self.file.payment, PaymentRecord::Statements(_))
     }
 
-    /// Records a payment by the statements of the file, if its order still waits. After an error, the payment may or
-    /// may not be recorded.
+    /// Records a payment by the statements of the file, for those orders of its trade that still wait. After an error,
+    /// the payment may or may not be recorded.
     pub async fn record_payment(&self, payment: &ShopPayment) -> Result<(), ShopError> {
         let PaymentRecord::Statements(settlement) = &self.file.payment else { return Ok(()) };
         self.connections

@@ -53,8 +53,8 @@ impl<'a> Prefetch<'a> {
         ids: &[OrderId],
         next: impl FnOnce() -> Vec<OrderId>,
     ) -> Option<&PrefetchedRows> {
-        let has_scans = self.scans.as_ref().is_none_or(|scans| !scans.is_empty());
-        if has_scans && !self.rows.as_ref().is_some_and(|rows| rows.has(ids)) {
+        let may_have_scans = self.scans.as_ref().is_none_or(|scans| !scans.is_empty());
+        if may_have_scans && !self.rows.as_ref().is_some_and(|rows| rows.has(ids)) {
             let next = next();
             self.rows = if next.is_empty() { None } else { self.read(ids, &next).await };
         }

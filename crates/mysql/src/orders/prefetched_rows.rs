@@ -1,5 +1,5 @@
 //! Results of slow queries of the shop file, read before a close locks its orders so that the locks are short. A step
-//! is one change of a close, such as returning stock, and a scan is a step whose query for rows, such as the lines of
+//! is one part of a close, such as returning stock, and a scan is a step whose query for rows, such as the lines of
 //! the orders, cannot use an index.
 
 use std::collections::HashMap;
@@ -68,8 +68,8 @@ impl PrefetchedRows {
         schema: Schema<'_>,
         ids: &[OrderId],
     ) -> Result<bool, ShopError> {
-        let now = hashes(connection, schema, ids).await?;
-        Ok(ids.iter().all(|id| now.get(id).is_some_and(|hash| self.orders.get(id) == Some(hash))))
+        let current = hashes(connection, schema, ids).await?;
+        Ok(ids.iter().all(|id| current.get(id).is_some_and(|hash| self.orders.get(id) == Some(hash))))
     }
 
     /// Returns the rows of a step for these orders, or `None` if its query was not run.

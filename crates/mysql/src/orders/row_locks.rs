@@ -80,6 +80,7 @@ impl Locking<'_> {
 
 /// Marks the error of a statement that was not allowed to wait as a conflict, if a locked row caused it.
 pub(super) fn without_waiting(error: ShopError) -> ShopError {
+    // `Slow` is either a locked row or the time limit of the whole statement. `is_timeout` means only the latter.
     let is_conflict = error.fault == ShopFault::Slow && !error.is_timeout();
     ShopError { blame: Blame { is_conflict, ..error.blame }, ..error }
 }

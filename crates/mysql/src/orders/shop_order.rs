@@ -6,7 +6,7 @@ use time::OffsetDateTime;
 pub struct ShopOrder {
     /// Status of the order. An order that has ended without a payment is closed, whoever ended it.
     pub status: OrderStatus,
-    /// Payment deadline. Orders with a common trade have the latest one among them.
+    /// Payment deadline. Waiting orders with a common trade have the latest one among them.
     pub deadline: Deadline,
     /// Time of creation.
     pub created_at: OffsetDateTime,

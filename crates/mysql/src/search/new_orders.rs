@@ -21,7 +21,7 @@ pub struct NewOrders {
     cursor: Cursor,
     /// Number of polls so far.
     polls: u32,
-    /// True if the last poll has reached `ORDERS_MAX`.
+    /// True if the last poll by ID has reached `ORDERS_MAX`.
     is_full: bool,
 }
 
@@ -35,7 +35,7 @@ enum Cursor {
     Times { last: OffsetDateTime },
 }
 
-/// Maximum number of new orders that one poll finds. The next poll finds the others.
+/// Maximum number of new orders that one poll by ID finds. The next poll finds the others. A poll by time has no limit.
 const ORDERS_MAX: usize = 1000;
 
 /// A skipped ID is sought by every poll for `SOUGHT_OFTEN`, and then by every tenth until `SOUGHT` has passed. After

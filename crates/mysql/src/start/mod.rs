@@ -26,20 +26,21 @@ const KNOWN: [&str; 4] = [
 /// Returns a shop file for this database. `url` is written into the file. With `None`, the file gets a comment instead,
 /// which points to `OVERDUE_SHOP_DATABASE_URL`.
 pub async fn start_file(database: &ShopUrl, url: Option<&str>) -> Result<String, ShopError> {
-    let connections = Connections::new(database.clone(), None, None, 1);
-    let text = connections.call(async |connection| text(connection).await).await?;
+    let lock_wait_s = 1;
+    let connections = Connections::new(database.clone(), None, None, lock_wait_s);
+    let text = connections.call(async |connection| known_or_draft(connection).await).await?;
     // TOML needs backslashes and quotes escaped.
     let url = url.map(|url| url.replace('\\', "\\\\").replace('"', "\\\""));
     let url_line = match url {
         Some(url) => format!("url = \"{url}\"\n"),
         None => "# OVERDUE_SHOP_DATABASE_URL has the URL.\n".to_owned(),
     };
-    let line = |line: &str| if line.starts_with("url = ") { url_line.clone() } else { format!("{line}\n") };
-    Ok(text.lines().map(line).collect())
+    let with_url = |line: &str| if line.starts_with("url = ") { url_line.clone() } else { format!("{line}\n") };
+    Ok(text.lines().map(with_url).collect())
 }
 
 /// Returns the file of the known shop whose tables the database has, or else a draft.
-async fn text(connection: &mut MySqlConnection) -> Result<String, ShopError> {
+async fn known_or_draft(connection: &mut MySqlConnection) -> Result<String, ShopError> {
     let tables = tables(connection).await?;
     if let Some(known) = KNOWN.into_iter().find(|known| fits(known, &tables)) {
         return Ok(known.to_owned());

@@ -28,11 +28,13 @@ pub(crate) async fn full_reads(
         let rows = row.get("rows").and_then(Value::integer).unwrap_or_default();
         let reads_all = matches!(text("type").to_lowercase().as_str(), "all" | "index");
         let has_index = row.get("possible_keys").is_some_and(|keys| *keys != Value::Null);
+        let is_small_with_index = has_index && rows <= SMALL_TABLE_ROWS;
         // An independent subquery of a small table, such as a table of settings, is harmless, because it runs once.
         let is_setting = kind == "SUBQUERY" && rows <= SMALL_TABLE_ROWS;
         // `explain` also shows a full read for the target of an insert, and for temporary tables such as `<derived2>`.
         let is_new_row = kind == "INSERT" || kind == "REPLACE";
-        if !reads_all || is_setting || is_new_row || alias.starts_with('<') || (has_index && rows <= SMALL_TABLE_ROWS) {
+        let is_temporary = alias.starts_with('<');
+        if !reads_all || is_small_with_index || is_setting || is_new_row || is_temporary {
             return None;
         }
         let table = tables.iter().find(|table| table.alias.eq_ignore_ascii_case(&alias))?;

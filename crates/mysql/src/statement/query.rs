@@ -1,5 +1,5 @@
 //! Builds and runs statements for the shop's database. Their SQL comes from the shop file, so it is put together at run
-//! time; values are kept apart from the text.
+//! time. Values are sent apart from the text, except by `execute_all`, which writes them as literals.
 
 use std::ops::Range;
 
@@ -109,7 +109,7 @@ impl Query {
             let mut script = String::new();
             for query in queries[matched.len()..].iter().take(PACKET_STATEMENTS) {
                 if !script.is_empty() {
-                    // The last statement may end with a comment.
+                    // The line break ends a comment that the previous statement may have at its end.
                     script.push_str("\n;\n");
                 }
                 script.push_str(prefix);
