@@ -1,5 +1,5 @@
-//! The trail: rows of `order_trail` that record when timeouts and events were sent, which `overdue order show` and the
-//! console display. In a burst some entries are left out, because sending must not wait for them.
+//! The trail: rows of `order_trail` that record when timeouts and events were sent, which the console displays.
+//! In a burst some entries are left out, because sending must not wait for them.
 
 use std::num::NonZeroU32;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
