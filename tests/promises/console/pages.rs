@@ -151,7 +151,7 @@ async fn every_page_has_its_policy_and_is_kept_by_nobody() {
         assert!(policy.starts_with("default-src 'none'") && !policy.contains("unsafe"), "{path}: {policy}");
         assert_eq!(
             (header("referrer-policy"), header("x-content-type-options")),
-            ("no-referrer".to_owned(), "nosniff".to_owned())
+            ("same-origin".to_owned(), "nosniff".to_owned())
         );
         assert_eq!(header("cache-control").contains("no-store"), !path.contains("assets"), "{path}");
         let page = response.text().await.unwrap();

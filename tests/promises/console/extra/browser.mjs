@@ -208,7 +208,9 @@ const scenarios = {
   },
 };
 
-const browser = await chromium.launch({ executablePath: process.env.OVERDUE_TEST_CHROMIUM, args: ["--no-sandbox", "--disable-dev-shm-usage"] });
+// `console.test` is this machine under a name that the browser treats as that of another one.
+const args = ["--no-sandbox", "--disable-dev-shm-usage", "--no-proxy-server", "--host-resolver-rules=MAP console.test 127.0.0.1"];
+const browser = await chromium.launch({ executablePath: process.env.OVERDUE_TEST_CHROMIUM, args });
 try {
   for (const name of process.argv.slice(2)) {
     console.log(`-- ${name}`);

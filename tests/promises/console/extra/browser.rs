@@ -101,6 +101,23 @@ async fn it_works_without_javascript_and_shows_a_looker_what_is_not_his() {
     world.close().await;
 }
 
+/// In both cases the console decides by the header `Origin`, which depends on the page's referrer policy.
+#[tokio::test(flavor = "multi_thread")]
+async fn buttons_work_without_users_and_over_plain_http_under_a_host_name() {
+    let without_users = (&[("OVERDUE_CONSOLE_USERS_FILE", "")][..], ("", ""), "127.0.0.1");
+    for (environment, user, host) in [without_users, (&[], ACTS, "console.test")] {
+        let world = World::new().await;
+        world.stock("tea", 5).await;
+        let stage = Stage::with(&world, &["run"], environment).await;
+        park(&world, 3, "x").await;
+        let order = world.order("tea", Duration::from_secs(3600)).await;
+        let more = [("CONSOLE_ORDER", order.id.to_string()), ("CONSOLE_URL", stage.base.replace("127.0.0.1", host))];
+        browse(&stage, user, &["plain"], &more).await;
+        stage.end().await;
+        world.close().await;
+    }
+}
+
 /// Heavy: `make test-console` runs it.
 #[tokio::test(flavor = "multi_thread")]
 async fn sixty_tabs_cost_the_database_no_more_than_one() {
