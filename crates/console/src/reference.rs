@@ -17,8 +17,10 @@ pub(crate) fn to_root(requested: &str) -> String {
 pub(crate) fn relative(requested: &str, path: &str) -> String {
     let rest = path.strip_prefix(ROOT).unwrap_or(path);
     let reference = to_root(requested) + rest.strip_prefix('/').unwrap_or(rest);
-    // An empty reference, or a query alone, would lead to the requested page.
-    if reference.is_empty() || reference.starts_with('?') { format!("./{reference}") } else { reference }
+    // Without `./`, an empty reference or a query alone would lead to the requested page, and `//host` or `scheme:` to
+    // another site.
+    let first_segment = reference.split(['/', '?']).next().unwrap_or_default();
+    if first_segment.is_empty() || first_segment.contains(':') { format!("./{reference}") } else { reference }
 }
 
 #[cfg(test)]
@@ -46,5 +48,14 @@ mod tests {
         // The folder of the pages may have another name.
         let page: Url = "https://tools.example/ops/lanes".parse().unwrap();
         assert_eq!(page.join(&relative("/console/lanes", "/console")).unwrap().path(), "/ops/");
+    }
+
+    #[test]
+    fn no_path_leads_to_another_site() {
+        let page: Url = "https://tools.example/console/language".parse().unwrap();
+        for to in ["/console/https://evil.example", "/console/javascript:x", "/console///evil.example", "/console//a"] {
+            let reference = relative("/console/language", to);
+            assert_eq!(page.join(&reference).unwrap().as_str(), format!("https://tools.example{to}"), "{reference}");
+        }
     }
 }

@@ -128,8 +128,10 @@ impl Users {
 
     async fn verify(&self, hash: &str, password: &str) -> bool {
         let (hash, password) = (hash.to_owned(), password.to_owned());
-        let _permit = Arc::clone(&self.hashing).acquire_owned().await;
+        let permit = Arc::clone(&self.hashing).acquire_owned().await;
         let matches_hash = move || {
+            // The thread holds the permit, because it goes on hashing when the client disconnects.
+            let _permit = permit;
             PasswordHash::new(&hash)
                 .is_ok_and(|hash| Argon2::default().verify_password(password.as_bytes(), &hash).is_ok())
         };
@@ -224,5 +226,19 @@ mod tests {
     #[test]
     fn the_decoy_is_a_valid_hash() {
         assert!(PasswordHash::new(DECOY_HASH).is_ok());
+    }
+
+    #[test]
+    fn a_hash_counts_against_the_limit_after_its_client_has_left() {
+        let runtime =
+            tokio::runtime::Builder::new_current_thread().enable_time().max_blocking_threads(1).build().unwrap();
+        let users = Users::parse("[alice]\nrole = \"act\"").unwrap();
+        // The only thread for hashes is kept busy, so that the hash cannot end.
+        let (release, released) = std::sync::mpsc::channel::<()>();
+        runtime.spawn_blocking(move || released.recv());
+        let left = runtime
+            .block_on(async { tokio::time::timeout(std::time::Duration::ZERO, users.verify(DECOY_HASH, "x")).await });
+        assert_eq!((left.is_err(), users.hashing.available_permits()), (true, HASHING_MAX - 1));
+        drop(release);
     }
 }

@@ -74,7 +74,7 @@ impl Password {
 pub(crate) fn parse(text: &str) -> Result<BTreeMap<String, User>, InvalidUsers> {
     // The error's `Display` would quote the line, which may contain a password.
     let entries: BTreeMap<String, Entry> = toml::from_str(text).map_err(|error| {
-        let line = error.span().map(|span| text[..span.start].lines().count().max(1));
+        let line = error.span().map(|span| text[..span.start].matches('\n').count() + 1);
         let place = line.map_or(String::new(), |line| format!("line {line}: "));
         InvalidUsers(format!("{place}{}", error.message()))
     })?;
@@ -135,6 +135,7 @@ mod tests {
         assert!(error_of("").contains("lists no users"));
         assert!(error_of("[alice]\nrole = \"act\"\npassword = \"hunter2\"").contains("not a hash"));
         assert!(error_of("[alice]\nrole = \"root\"").contains("line 2"));
+        assert!(error_of("[alice]\nrole = \"act\"\npasword = \"x\"").contains("line 3"));
         assert!(error_of("[\"a:b\"]\nrole = \"look\"").contains("colon"));
         let leak = error_of("[alice]\nrole = \"act\"\npassword = hunter2");
         assert!(leak.contains("line 3") && !leak.contains("hunter2"), "{leak}");
