@@ -169,7 +169,14 @@ impl Snapshots {
     /// Refreshes the snapshot at once, because an action has changed something.
     pub(crate) async fn renew(self: &Arc<Self>) {
         self.state().refreshed_at = None;
-        let _ = timeout(RESPONSE_TIMEOUT, tokio::spawn(Arc::clone(self).refresh())).await;
+        let snapshots = Arc::clone(self);
+        let refresh = async move {
+            // A refresh that is under way may have read the state before the action, so its result counts as outdated.
+            drop(snapshots.refreshing.lock().await);
+            snapshots.state().refreshed_at = None;
+            snapshots.refresh().await;
+        };
+        let _ = timeout(RESPONSE_TIMEOUT, tokio::spawn(refresh)).await;
     }
 
     /// Queries the servers, unless another caller has just done so.
