@@ -1,7 +1,8 @@
 //! Orders whose IDs are UUIDs. A column of the type `uuid` shows one of several spellings, and messages may use
 //! another.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
+use std::collections::hash_map::Entry;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use order::OrderId;
@@ -45,20 +46,20 @@ impl UuidSpellings {
         if spellings.is_empty() {
             return None;
         }
-        let (mut caller_ids, mut seen) = (HashMap::new(), HashSet::new());
+        let (mut caller_ids, mut is_translated) = (HashMap::new(), false);
         let mut translated = Vec::with_capacity(items.len());
         for mut item in items.iter().cloned() {
             let id = id(&mut item);
-            if let Some(stored_id) = spellings.get(id) {
-                caller_ids.insert(stored_id.clone(), std::mem::replace(id, stored_id.clone()));
-            }
-            // Of several spellings of one order, only the first item is kept. The reply goes to the last spelling that
-            // was translated, and the caller loads the others again.
-            if seen.insert(id.clone()) {
+            let stored_id = spellings.get(id).unwrap_or(id).clone();
+            is_translated |= stored_id != *id;
+            // Of several spellings of one order, only the first item is kept and gets a reply. The caller loads the
+            // others again.
+            if let Entry::Vacant(entry) = caller_ids.entry(stored_id.clone()) {
+                entry.insert(std::mem::replace(id, stored_id));
                 translated.push(item);
             }
         }
-        (!caller_ids.is_empty()).then_some(Translation { items: translated, caller_ids })
+        is_translated.then_some(Translation { items: translated, caller_ids })
     }
 
     fn spellings(&self) -> MutexGuard<'_, HashMap<OrderId, OrderId>> {
@@ -75,5 +76,29 @@ impl<T> Translation<T> {
             }
         }
         reply
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use time::OffsetDateTime;
+
+    use super::*;
+    use crate::{ItemReply, ServerTime};
+
+    #[test]
+    fn the_reply_goes_to_the_spelling_whose_item_was_kept() {
+        let [stored, upper, plain] = ["ab-cd", "AB-CD", "abcd"].map(|id| OrderId::new(id).unwrap());
+        let spellings = UuidSpellings::default();
+        spellings.insert(upper.clone(), stored.clone());
+        spellings.insert(plain.clone(), stored.clone());
+        for (first, second) in [(&upper, &plain), (&stored, &plain), (&upper, &stored)] {
+            let payments = [(first.clone(), "transaction 1"), (second.clone(), "transaction 2")];
+            let translation = spellings.translate(&payments, |(id, _)| id).unwrap();
+            assert_eq!(translation.items, [(stored.clone(), "transaction 1")]);
+            let items = HashMap::from([(stored.clone(), ItemReply::Done(()))]);
+            let reply = translation.reply(Reply { time: ServerTime::from(OffsetDateTime::now_utc()), items });
+            assert_eq!(reply.items.keys().collect::<Vec<_>>(), [first]);
+        }
     }
 }
