@@ -157,6 +157,24 @@ async fn a_step_that_waited_to_be_written_down_is_as_old_as_it_is() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_step_that_is_recorded_during_the_last_write_is_stored_before_the_stop() {
+    let world = World::bare(&[]).await;
+    let (step_log, stop) = (StepLog::default(), CancellationToken::new());
+    let writer = step_log.writer(world.client(1, Purpose::Shop)).expect("the first");
+    let writing = tokio::spawn(writer.run(stop.clone()));
+    let mut locked = world.pool.begin().await.unwrap();
+    sqlx::raw_sql("lock table order_trail in access exclusive mode").execute(&mut *locked).await.unwrap();
+    step_log.record(OrderStep::Refund, "worker", ["A-1"].into_iter(), "requested");
+    eventually("the first step waits", async || world.waiting_for_locks().await > 0).await;
+    step_log.record(OrderStep::Refund, "worker", ["A-2"].into_iter(), "requested");
+    stop.cancel();
+    locked.rollback().await.unwrap();
+    writing.await.unwrap();
+    assert_eq!(world.number("select count(*) from order_trail where subject = 'A-2'").await, 1);
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn whoever_locks_the_trail_holds_up_nothing_that_matters() {
     let world = World::new().await;
     world.stock("tea", 50).await;

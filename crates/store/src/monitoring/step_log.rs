@@ -179,12 +179,14 @@ impl StepLogWriter {
         let warnings = trace::Throttle::default();
         loop {
             let mut steps = Vec::new();
-            tokio::select! {
+            let is_last = tokio::select! {
                 biased;
-                () = stop.cancelled() => while let Ok(step) = self.receiver.try_recv() { steps.push(step) },
-                _ = self.receiver.recv_many(&mut steps, BATCH_MAX) => {}
-            }
-            if !stop.is_cancelled() {
+                () = stop.cancelled() => true,
+                _ = self.receiver.recv_many(&mut steps, BATCH_MAX) => false,
+            };
+            if is_last {
+                steps.extend(std::iter::from_fn(|| self.receiver.try_recv().ok()));
+            } else {
                 let more = async {
                     while steps.len() < BATCH_MAX && self.receiver.recv_many(&mut steps, BATCH_MAX).await > 0 {}
                 };
@@ -196,7 +198,7 @@ impl StepLogWriter {
                     tracing::warn!(%error, more, "cannot store the steps of orders");
                 }
             }
-            if stop.is_cancelled() {
+            if is_last {
                 return;
             }
         }
