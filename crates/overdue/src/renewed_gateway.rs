@@ -76,7 +76,7 @@ fn verdict<T>(outcome: &Result<T, GatewayFault>) -> Verdict {
         Err(GatewayFault::Unauthenticated(_) | GatewayFault::Misconfigured(_) | GatewayFault::Protocol(_)) => {
             Verdict::Refused
         }
-        Err(GatewayFault::Transient(_)) => Verdict::Untested,
+        Err(GatewayFault::Transient(_) | GatewayFault::RateLimited(_)) => Verdict::Untested,
         _ => Verdict::Accepted,
     }
 }
@@ -215,5 +215,10 @@ mod tests {
         tokio::time::sleep(TRY_EVERY).await;
         assert!(gateway.query("1").await.is_ok());
         std::fs::remove_file(&file).unwrap();
+    }
+
+    #[test]
+    fn a_rate_limit_does_not_show_that_keys_are_accepted() {
+        assert!(matches!(verdict::<()>(&Err(GatewayFault::RateLimited("HTTP 429".to_owned()))), Verdict::Untested));
     }
 }
