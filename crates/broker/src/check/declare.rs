@@ -41,7 +41,9 @@ async fn missing_queues<'a>(topology: &'a Topology, inspection: &Inspection<'_>)
     let mut missing = Vec::new();
     for queue in &topology.queues {
         if let Err(error) = find_queue(&queue.name, &channel).await {
-            if let BrokerError::Topology(_) = inspection.broker.error(&error) {
+            // A queue without a leader is reported as not found too, but it exists and may have messages.
+            let error = inspection.broker.error(&error);
+            if matches!(error, BrokerError::Topology(_)) && !error.is_outage() {
                 missing.push(queue.name.as_str());
             }
             // The broker closes the channel when it has no such queue.
