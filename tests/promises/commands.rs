@@ -261,3 +261,23 @@ async fn logs_carry_neither_secrets_nor_bodies() {
     );
     world.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_id_cannot_reverse_a_line_of_the_terminal() {
+    let (world, id) = (World::new().await, "a\u{202e}b");
+    world
+        .execute(&format!(
+            "insert into orders (id, amount_minor, currency, payment_deadline) values ('{id}', 1, 'CNY', now() + '1 hour');
+             select overdue_arm('receipt', '{id}', now() + '1 hour');
+             insert into parked (reason, orders, routing_key, body, fingerprint, first_at, last_at)
+                 values ('unknown_order', array['{id}'], 'now.payment', 'x', 'x', now(), now())"
+        ))
+        .await;
+    for arguments in
+        [&["parked", "list"][..], &["timer", "list"], &["timer", "show", "receipt", id], &["order", "show", id]]
+    {
+        let output = world.overdue(arguments).await;
+        assert!(out(&output).contains(r"a\u{202e}b") && !out(&output).contains(id), "{arguments:?}: {output:?}");
+    }
+    world.close().await;
+}

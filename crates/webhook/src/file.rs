@@ -68,7 +68,8 @@ pub fn read_endpoints(path: &Path) -> Result<Vec<Endpoint>, BadFile> {
         if !names.insert(name.clone()) {
             return Err(BadFile(format!("two endpoints have the name {name}")));
         }
-        endpoints.push(endpoint(entry).map_err(|mistake| BadFile(format!("endpoint {name}: {mistake}")))?);
+        let invalid = |mistake| BadFile(without_keys(&format!("endpoint {name}: {mistake}")));
+        endpoints.push(endpoint(entry).map_err(invalid)?);
     }
     Ok(endpoints)
 }
@@ -96,6 +97,18 @@ fn endpoint(entry: Entry) -> Result<Endpoint, String> {
     };
     endpoint.check().map_err(|error| error.to_string())?;
     Ok(endpoint)
+}
+
+/// Shortens each key in an error message to `whsec_…`, because one may have been written in place of a path or a type.
+fn without_keys(message: &str) -> String {
+    let mut parts = message.split("whsec_");
+    let mut shortened = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let rest = part.trim_start_matches(|c: char| c.is_ascii_alphanumeric() || matches!(c, '+' | '/' | '='));
+        shortened += if rest.len() < part.len() { "whsec_…" } else { "whsec_" };
+        shortened += rest;
+    }
+    shortened
 }
 
 /// Removes quoted values from an error message, because one may be a key that was written into the wrong setting.
@@ -147,6 +160,8 @@ mod tests {
                 with(&format!("keys = [\"{KEY}\"]\ntimeout_s = \"{KEY}\"")),
                 "line 6: invalid type: string \"…\", expected u64",
             ),
+            (with(&format!("key_files = [\"{KEY}\"]")), "endpoint crm: cannot read the key in whsec_…: "),
+            (with(&format!("keys = [\"{KEY}\"]")).replace("order.*", KEY), "\"whsec_…\" is not a valid event type"),
             (with("key_files = [\"/nowhere/key\"]"), "endpoint crm: cannot read the key in /nowhere/key"),
             (with(&format!("keys = [\"{KEY}\"]\ntimeout_s = 31")), "timeout must be"),
             (with(&format!("keys = [\"{KEY}\"]\ncontent_type = \"json\"")), "content_type must be"),

@@ -147,7 +147,7 @@ fn unknown(id: &TimerId) -> Failure {
 }
 
 fn print_lines(timer: &TimerView) {
-    print(format_args!("timer     {}:{}", timer.kind, timer.subject));
+    print(format_args!("timer     {}:{}", timer.kind, escape(&timer.subject)));
     print(format_args!("state     {}", timer.state));
     print(format_args!("due       {}", timer.due_at));
     if let Some(fired_at) = &timer.fired_at {
@@ -162,7 +162,7 @@ fn print_lines(timer: &TimerView) {
 }
 
 fn row(timer: &TimerView) -> [String; 5] {
-    [&timer.kind, &timer.subject, &timer.state, &timer.due_at, &timer.revision.to_string()].map(String::clone)
+    [&timer.kind, &timer.subject, &timer.state, &timer.due_at, &timer.revision.to_string()].map(|text| escape(text))
 }
 
 fn subject(text: &str) -> Result<String, String> {

@@ -6,7 +6,7 @@ use shop::{OrderError, OrderView, TimelineEntry};
 
 use crate::failure::Failure;
 use crate::order_location::are_remote;
-use crate::output::{print, print_json};
+use crate::output::{escape, print, print_json};
 use crate::servers;
 use crate::settings::DatabaseSettings;
 
@@ -39,6 +39,8 @@ pub(super) async fn show(database: &DatabaseSettings, id: &OrderId, json: bool) 
 }
 
 fn print_lines(OrderWithTimeline { order, timeline }: &OrderWithTimeline) {
+    // IDs, SKUs and reasons come from other programs.
+    let print = |line: std::fmt::Arguments<'_>| print(escape(&line.to_string()));
     print(format_args!("order     {}", order.id));
     let overdue = if order.overdue {
         " (past its deadline, closes within two minutes unless it was paid; if not, see `overdue parked list --order`)"

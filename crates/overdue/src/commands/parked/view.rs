@@ -97,7 +97,7 @@ fn escape_value(value: &Value) -> String {
 fn orders(row: &ParkedRow) -> String {
     const SHOWN_MAX: usize = 3;
     let orders = &row.record.orders;
-    let shown = orders.iter().take(SHOWN_MAX).map(String::as_str).collect::<Vec<_>>().join(" ");
+    let shown = orders.iter().take(SHOWN_MAX).map(|id| escape(id)).collect::<Vec<_>>().join(" ");
     let more = orders.len().saturating_sub(SHOWN_MAX);
     if more > 0 { format!("{shown} and {more} more") } else { shown }
 }
