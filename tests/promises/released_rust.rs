@@ -29,8 +29,9 @@ async fn orders_are_created_and_changed_by_the_released_functions() {
     assert_eq!(shop::extend(&mut connection, &a, later(1), "asked", None).await.unwrap(), later(1));
     shop::make_due(&mut connection, &a, "fraud", None).await.unwrap();
     shop::cancel(&mut connection, &a).await.unwrap();
-    assert_eq!(shop::reopen(&mut connection, &a, HOUR, "mistake", None).await.unwrap().status, OrderStatus::Pending);
-    shop::pay(&mut connection, &a, Some("t-a")).await.unwrap();
+    let reopened: Result<Order, _> = shop::reopen(&mut connection, &a, HOUR, "mistake", None).await;
+    assert!(matches!(reopened, Err(OrderError::NotClosed { status: OrderStatus::Cancelled, .. })), "{reopened:?}");
+    assert!(matches!(shop::pay(&mut connection, &a, Some("t-a")).await, Err(OrderError::NotPending { .. })));
 
     let mut transaction = world.pool.begin().await.unwrap();
     for name in ["b", "c"] {
@@ -53,10 +54,10 @@ async fn orders_are_created_and_changed_by_the_released_functions() {
     }
     shop::cancel_in(&mut connection, &c).await.unwrap();
     let counts = shop::counts(&mut connection, "").await.unwrap();
-    assert_eq!((counts.paid, counts.cancelled), (2, 1));
+    assert_eq!((counts.paid, counts.cancelled), (1, 2));
     assert_eq!(shop::summary(&mut connection, "").await.unwrap().counts, counts);
     assert_eq!(shop::timer_summary(&mut connection, "").await.unwrap().armed, 0);
-    assert_eq!(shop::stock(&mut connection, "tea").await.unwrap(), shop::Stock { available: 1, reserved: 0 });
+    assert_eq!(shop::stock(&mut connection, "tea").await.unwrap(), shop::Stock { available: 2, reserved: 0 });
     drop(connection);
     world.close().await;
 }

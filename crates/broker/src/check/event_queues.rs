@@ -37,7 +37,10 @@ pub async fn diagnose_events(
         None => None,
     };
     let Some((queues, bindings)) = loaded else {
-        let advice = "set OVERDUE_MANAGEMENT_URL and run `overdue doctor` again, which then names the queue";
+        let advice = match management {
+            Some(_) => "run `overdue doctor` again when the management API responds, which then names the queue",
+            None => "set OVERDUE_MANAGEMENT_URL and run `overdue doctor` again, which then names the queue",
+        };
         return Ok(refused.iter().map(|(event_type, events)| unnamed(event_type, *events, &[], advice)).collect());
     };
     let bound = bound_queues(&queues, &bindings);

@@ -194,7 +194,7 @@ pub(crate) async fn lock_orders(
     file: &ShopFile,
     ids: &[Value],
 ) -> Result<(), ShopError> {
-    rows_of(transaction, &file.lock, ids, &file.place(file.orders.waiting.line)).await.map(drop)
+    rows_of(transaction, &file.lock, ids, &file.place(file.orders.table.line)).await.map(drop)
 }
 
 /// Runs a query of the file with `ids` as `:orders`. `place` is its file and line, for errors.

@@ -21,7 +21,7 @@ pub(crate) struct Args {
     pub(super) watch: bool,
     #[command(flatten)]
     pub(super) shop_database: ShopDatabaseSettings,
-    /// Number of orders; default: as many as customers place in half a minute, at most 3000
+    /// Number of orders; default: as many as customers place in 22 seconds, at most 3000
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     pub(super) orders: Option<u32>,
     /// Has no effect, because the simulator of the gateways is part of this program
