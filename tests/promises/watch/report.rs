@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
+use database::Purpose;
 use gateway_sim::{Mishap, Simulator, State};
+use store::ObstacleKind::{Gateway, Order};
+use store::{Obstacle, WatchLog};
 use tests::{Process, World, eventually, impatient_command, simulator};
 
 use super::{SWEEPING, close_by_job, has_listed, has_recorded, insert_order, report, watching};
@@ -148,6 +151,22 @@ async fn missing_messages_parked_orders_silent_gateways_and_wrong_stock_speak_ag
     let recent = tests::WatchReport::of(world.command(&["watch", "--since", "1ms"])).await;
     assert!(recent.has("without_timeout", &[]), "{recent:#?}");
     process.stop().await;
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_outage_of_the_gateway_does_not_hide_that_an_order_would_be_parked() {
+    let world = World::bare(&[]).await;
+    let log = WatchLog::new(world.client(1, Purpose::Settle));
+    let obstacle = |id: &str, kind, detail: &str| Obstacle { id: id.parse().unwrap(), kind, detail: detail.to_owned() };
+    let (parked, silent) = (|id| obstacle(id, Order, "payment_mismatch"), |id| obstacle(id, Gateway, "HTTP 502"));
+    log.record_obstacles(&[parked("a"), silent("b"), silent("c"), parked("c")]).await.unwrap();
+    log.record_obstacles(&[silent("a"), parked("b"), silent("d")]).await.unwrap();
+    let recorded = "select order_id || ' ' || problem_kind || ' ' || problem from watched_orders order by order_id";
+    assert_eq!(
+        sqlx::query_scalar::<_, String>(recorded).fetch_all(&world.pool).await.unwrap(),
+        ["a order payment_mismatch", "b order payment_mismatch", "c order payment_mismatch", "d gateway HTTP 502"]
+    );
     world.close().await;
 }
 

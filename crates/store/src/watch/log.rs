@@ -143,17 +143,19 @@ impl WatchLog {
         Ok(())
     }
 
-    /// Records why orders cannot be settled. The next decision about an order removes its obstacle.
+    /// Records why orders cannot be settled. The next decision about an order removes its obstacle. A fault of the
+    /// gateway does not replace one of the order, because the order would still be parked when the gateway is back.
     pub async fn record_obstacles(&self, obstacles: &[Obstacle]) -> Result<(), StoreError> {
         if obstacles.is_empty() {
             return Ok(());
         }
-        let record = "insert into watched_orders (order_id, problem_kind, problem, problem_at, next_read_at)
+        let record = "insert into watched_orders as w (order_id, problem_kind, problem, problem_at, next_read_at)
             select distinct on (id collate \"C\") id, kind, left(problem, 1000), clock_timestamp(), clock_timestamp()
             from unnest($1::text[], $2::text[], $3::text[]) as obstacle (id, kind, problem)
-            order by id collate \"C\"
+            order by id collate \"C\", kind = 'gateway'
             on conflict (order_id) do update
-            set problem_kind = excluded.problem_kind, problem = excluded.problem, problem_at = excluded.problem_at";
+            set problem_kind = excluded.problem_kind, problem = excluded.problem, problem_at = excluded.problem_at
+            where excluded.problem_kind = 'order' or w.problem_kind is distinct from 'order'";
         let kind = |obstacle: &Obstacle| match obstacle.kind {
             ObstacleKind::Order => "order",
             ObstacleKind::Gateway => "gateway",
