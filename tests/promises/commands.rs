@@ -270,12 +270,18 @@ async fn an_id_cannot_reverse_a_line_of_the_terminal() {
             "insert into orders (id, amount_minor, currency, payment_deadline) values ('{id}', 1, 'CNY', now() + '1 hour');
              select overdue_arm('receipt', '{id}', now() + '1 hour');
              insert into parked (reason, orders, routing_key, body, fingerprint, first_at, last_at)
-                 values ('unknown_order', array['{id}'], 'now.payment', 'x', 'x', now(), now())"
+                 values ('unknown_order', array['{id}'], 'now.payment', 'x', 'x', now(), now());
+             insert into refunds (refund_no, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason, state)
+                 values ('overdue-7', '{id}', 'wechat', 't', 't', 1, 'CNY', 'late', 'needs_person')"
         ))
         .await;
-    for arguments in
-        [&["parked", "list"][..], &["timer", "list"], &["timer", "show", "receipt", id], &["order", "show", id]]
-    {
+    for arguments in [
+        &["parked", "list"][..],
+        &["refunds", "list"],
+        &["timer", "list"],
+        &["timer", "show", "receipt", id],
+        &["order", "show", id],
+    ] {
         let output = world.overdue(arguments).await;
         assert!(out(&output).contains(r"a\u{202e}b") && !out(&output).contains(id), "{arguments:?}: {output:?}");
     }

@@ -99,14 +99,18 @@ fn endpoint(entry: Entry) -> Result<Endpoint, String> {
     Ok(endpoint)
 }
 
-/// Shortens each key in an error message to `whsec_…`, because one may have been written in place of a path or a type.
+/// Shortens each key in an error message to its prefix, because one may have been written in place of a path or a type.
 fn without_keys(message: &str) -> String {
-    let mut parts = message.split("whsec_");
+    shorten_after("whsec_", &shorten_after("whsk_", message))
+}
+
+/// Replaces the Base64 text after each occurrence of `prefix` by `…`.
+fn shorten_after(prefix: &str, message: &str) -> String {
+    let mut parts = message.split(prefix);
     let mut shortened = parts.next().unwrap_or_default().to_owned();
     for part in parts {
         let rest = part.trim_start_matches(|c: char| c.is_ascii_alphanumeric() || matches!(c, '+' | '/' | '='));
-        shortened += if rest.len() < part.len() { "whsec_…" } else { "whsec_" };
-        shortened += rest;
+        shortened.extend([prefix, if rest.len() < part.len() { "…" } else { "" }, rest]);
     }
     shortened
 }
@@ -162,6 +166,7 @@ mod tests {
             ),
             (with(&format!("key_files = [\"{KEY}\"]")), "endpoint crm: cannot read the key in whsec_…: "),
             (with(&format!("keys = [\"{KEY}\"]")).replace("order.*", KEY), "\"whsec_…\" is not a valid event type"),
+            (with("key_files = [\"whsk_hunter2\"]"), "endpoint crm: cannot read the key in whsk_…: "),
             (with("key_files = [\"/nowhere/key\"]"), "endpoint crm: cannot read the key in /nowhere/key"),
             (with(&format!("keys = [\"{KEY}\"]\ntimeout_s = 31")), "timeout must be"),
             (with(&format!("keys = [\"{KEY}\"]\ncontent_type = \"json\"")), "content_type must be"),

@@ -5,7 +5,7 @@ use std::time::Duration;
 use store::Check;
 
 use crate::failure::Failure;
-use crate::output::{print, print_json, table};
+use crate::output::{escape, print, print_json, table};
 use crate::servers;
 use crate::settings::{DatabaseSettings, HumanDuration};
 
@@ -45,5 +45,5 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
 
 fn row(check: &Check) -> [String; 3] {
     let broken_by = if check.violations == 0 { "-".to_owned() } else { check.violations.to_string() };
-    [check.rule.to_owned(), broken_by, check.examples.join(" ")]
+    [check.rule.to_owned(), broken_by, escape(&check.examples.join(" "))]
 }

@@ -100,7 +100,7 @@ fn row(refund: &RefundRecord) -> [String; 8] {
     // The transaction ID is cut to 64 characters for the table, because a gateway may send one of any length.
     let transaction_id = format!("{:.64}", refund.transaction_id.as_deref().unwrap_or("unknown"));
     [
-        refund.order_id.clone(),
+        escape(&refund.order_id),
         refund.refund_no.clone(),
         match (refund.amount_minor, &refund.currency) {
             (Some(minor), Some(currency)) => format!("{minor} {currency}"),
