@@ -41,9 +41,9 @@ async fn missing_queues<'a>(topology: &'a Topology, inspection: &Inspection<'_>)
     let mut missing = Vec::new();
     for queue in &topology.queues {
         if let Err(error) = find_queue(&queue.name, &channel).await {
-            // A queue without a leader is reported as not found too, but it exists and may have messages.
-            let error = inspection.broker.error(&error);
-            if matches!(error, BrokerError::Topology(_)) && !error.is_outage() {
+            // RabbitMQ also reports NOT_FOUND for a queue that has crashed or has no leader, but with another text. Such
+            // a queue may have messages.
+            if matches!(inspection.broker.error(&error), BrokerError::Topology(text) if text.contains("no queue '")) {
                 missing.push(queue.name.as_str());
             }
             // The broker closes the channel when it has no such queue.
