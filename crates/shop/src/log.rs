@@ -43,6 +43,8 @@ pub(crate) async fn suppress_log_trigger(transaction: &mut PgConnection) -> Resu
 /// Row of `order_log`: `at`, both statuses, `reason`, `actor`, `operator_type`, `operator`.
 pub(crate) type LogTuple = (OffsetDateTime, Option<String>, String, String, String, Option<String>, Option<String>);
 
-pub(crate) fn log_row((at, from_status, to_status, reason, actor, operator_type, operator): LogTuple) -> LogRow {
-    LogRow { at, from_status, to_status, reason, actor, operator_type, operator }
+impl From<LogTuple> for LogRow {
+    fn from((at, from_status, to_status, reason, actor, operator_type, operator): LogTuple) -> Self {
+        Self { at, from_status, to_status, reason, actor, operator_type, operator }
+    }
 }

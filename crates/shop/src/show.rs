@@ -2,8 +2,8 @@ use order::OrderId;
 use sqlx::{PgConnection, Row};
 use time::OffsetDateTime;
 
-use crate::log::{LogTuple, log_row};
-use crate::{Item, OrderError, OrderView, PaymentView};
+use crate::log::LogTuple;
+use crate::{Item, LogRow, OrderError, OrderView, PaymentView};
 
 /// Reads an order with everything that belongs to it in one statement, so that all parts are from the same moment.
 /// Casts give each column a type that the driver supports.
@@ -63,9 +63,9 @@ pub async fn show(connection: &mut PgConnection, id: &OrderId) -> Result<OrderVi
         paid_at: row.try_get("paid_at")?,
         closed_at: row.try_get("closed_at")?,
         transaction_id: row.try_get("transaction_id")?,
-        payments: payments.into_iter().map(payment_view).collect(),
+        payments: payments.into_iter().map(PaymentView::from).collect(),
         items: items.into_iter().map(|(sku, quantity)| Item { sku, quantity }).collect(),
-        log: log.into_iter().map(log_row).collect(),
+        log: log.into_iter().map(LogRow::from).collect(),
     })
 }
 
@@ -82,7 +82,9 @@ type PaymentRow = (
     Option<String>,
 );
 
-fn payment_view(row: PaymentRow) -> PaymentView {
-    let (gateway, trade_no, prepay, state, transaction_id, begun_at, paid_at, ask_at, refund) = row;
-    PaymentView { gateway, trade_no, prepay, state, transaction_id, refund, begun_at, paid_at, ask_at }
+impl From<PaymentRow> for PaymentView {
+    fn from(row: PaymentRow) -> Self {
+        let (gateway, trade_no, prepay, state, transaction_id, begun_at, paid_at, ask_at, refund) = row;
+        Self { gateway, trade_no, prepay, state, transaction_id, refund, begun_at, paid_at, ask_at }
+    }
 }

@@ -3,7 +3,7 @@ use outbox::{Timer, TimerFilter};
 use sqlx::PgConnection;
 use time::OffsetDateTime;
 
-use crate::log::{LogTuple, log_row};
+use crate::log::LogTuple;
 use crate::show::show;
 use crate::{LogRow, OrderError, TimelineEntry};
 
@@ -21,7 +21,7 @@ pub async fn timeline(connection: &mut PgConnection, id: &OrderId) -> Result<Vec
     .bind(id.as_str())
     .fetch_all(&mut *connection)
     .await?;
-    let mut entries: Vec<TimelineEntry> = log.into_iter().map(log_row).map(of_log).collect();
+    let mut entries: Vec<TimelineEntry> = log.into_iter().map(LogRow::from).map(of_log).collect();
     let missing_trades: Vec<(OffsetDateTime, String, String)> = sqlx::query_as(
         "select not_found_at, gateway, trade_no from payments where order_id = $1 and not_found_at is not null",
     )
