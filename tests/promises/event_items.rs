@@ -115,7 +115,7 @@ async fn items_behind_views_are_found_by_their_index() {
         .await;
     let (closed, paid) = (order(&world, "1", -1).await, order(&world, "2", 3600).await);
     let client = world.client(1, database::Purpose::Settle);
-    let store = store::PostgresStore::new(client.clone());
+    let store = store::PostgresStore::with_time_limit(client.clone(), world.statement_timeout);
     let close =
         async { store::OrderStore::close_due(&store, &[closed], &Actor::on_timeout("test"), None).await.unwrap() };
     let (rows, entries) = tests::read_by(&client, "items", close).await;

@@ -76,7 +76,7 @@ async fn one_payment_revives_the_order_and_another_goes_back() {
     world.stock("tea", 5).await;
     let (refunded, id) = (closed_order(&world, &[("tea", 1)]).await, closed_order(&world, &[("tea", 2)]).await);
     let roles = DatabaseRoles::create(&world).await;
-    let store = store::PostgresStore::new(roles.client("worker", Purpose::Settle));
+    let store = store::PostgresStore::with_time_limit(roles.client("worker", Purpose::Settle), world.statement_timeout);
     assert_eq!(pay(&store, &[payment(&refunded, 0)]).await, [Late], "by default");
     accept(&world).await;
     assert_eq!(pay(&store, &[payment(&refunded, 0)]).await, [AlreadyRecorded], "its refund has begun");

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use ::store::{OrderStore as _, PaymentOutcome};
 use serde_json::{Value, json};
-use tests::{ShopService, World, eventually};
+use tests::{ShopService, World};
 
 use crate::event_items::written;
 use crate::late_payments::{pay, payment};
@@ -121,8 +121,10 @@ async fn the_sweep_empties_every_partition_around_orders_that_others_hold_or_ref
     let roles = DatabaseRoles::create(&world).await;
     let held = world.lock(&"order_3".parse().unwrap()).await;
     let process = roles.start("worker", &["run", "--only", "sweep", "--keep-orders", "90days"]);
-    eventually("only three orders are left", async || world.number("select count(*) from orders").await == 3).await;
-    process.says("old orders stay, because the database refuses").await;
+    // The run rests nine times as long as each page took, which multiplies every delay of a busy machine.
+    let has_ended = async || process.log_text().contains("old orders stay, because the database refuses");
+    tests::eventually_within(Duration::from_mins(5), "the run has ended", has_ended).await;
+    assert_eq!(world.number("select count(*) from orders").await, 3);
     process.stop().await;
     held.rollback().await.unwrap();
     for table in ["orders", "order_items", "order_log", "payments", "refunds"] {

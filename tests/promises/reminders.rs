@@ -109,6 +109,8 @@ async fn only_pending_orders_get_one_that_had_their_deadline_at_its_time() {
     }
     // An extension moves the reminder.
     world.execute("update orders set payment_deadline = clock_timestamp() + '602 s' where id = 'due'").await;
+    // The log row of the extension must be older than the reminder's time, however long the update has taken.
+    world.execute("update order_log set at = at - interval '1 min' where order_id = 'due'").await;
     eventually("the extended order is reminded again", async || {
         step(&reminders).await;
         reminded(&world).await.iter().filter(|reminder| *reminder == "due 600").count() == 2
@@ -220,7 +222,7 @@ async fn orders_behind_views_get_theirs_without_a_scan() {
                  select n, 1999, null, now() at time zone 'UTC' + '9 min' from generate_series(1, 1500) n;
              alter table shop.orders alter pay_until drop not null;
              insert into shop.orders (no, cents, created_at, pay_until)
-                 values ('own', 1999, null, now() at time zone 'UTC' + '20 s'), ('cart', 1999, null, null);
+                 values ('own', 1999, null, now() at time zone 'UTC' + '50 s'), ('cart', 1999, null, null);
              insert into order_options (order_id, remind_before) values ('own', '{1 min}'), ('cart', '{1 min}')",
         )
         .await;

@@ -36,7 +36,7 @@ async fn a_migration_that_waits_for_a_table_holds_nobody_up() {
     let mut migrating = world.start(&["migrate"]);
     migrating.says("a table that this migration changes is in use").await;
     for _ in 0..3 {
-        world.execute("set statement_timeout = '5s'; insert into outbox (order_id, due_at) values ('x', now())").await;
+        world.execute("set statement_timeout = '30s'; insert into outbox (order_id, due_at) values ('x', now())").await;
     }
     reading.commit().await.unwrap();
     drop(report);
@@ -51,9 +51,9 @@ async fn who_migrates_second_waits_for_the_first() {
     let mut first = world.connection().await;
     let lock = "select pg_advisory_lock(hashtextextended('overdue.migrate', 0))";
     sqlx::raw_sql(lock).execute(&mut *first).await.unwrap();
-    let mut second = world.start(&["migrate", "--roles", "--statement-timeout", "1s"]);
+    let mut second = world.start(&["migrate", "--roles", "--statement-timeout", "10s"]);
     let waits = "select count(*) from pg_stat_activity where datname = current_database() and wait_event = 'advisory'
-                 and clock_timestamp() - query_start > interval '2 s'";
+                 and clock_timestamp() - query_start > interval '11 s'";
     eventually("it waits for longer than a statement may take", async || world.number(waits).await == 1).await;
     sqlx::raw_sql("select pg_advisory_unlock_all()").execute(&mut *first).await.unwrap();
     drop(first);

@@ -238,7 +238,7 @@ impl World {
     /// Starts a worker inside the test that asks these gateways.
     #[must_use]
     pub fn worker_asking(&self, gateways: Gateways, settings: PipelineSettings) -> Roles {
-        self.worker_settling(self.store(), gateways, settings)
+        self.worker_settling(Arc::new(PostgresStore::new(self.client(8, Purpose::Settle))), gateways, settings)
     }
 
     /// Starts a worker inside the test that settles orders in this store.
@@ -262,7 +262,8 @@ impl World {
     /// The order store, as the worker sees it.
     #[must_use]
     pub fn store(&self) -> Arc<dyn OrderStore> {
-        Arc::new(PostgresStore::new(self.client(8, Purpose::Settle)))
+        // Unlike a worker, a test does not repeat a call that a busy machine has made too slow.
+        Arc::new(PostgresStore::with_time_limit(self.client(8, Purpose::Settle), self.statement_timeout))
     }
 
     /// Takes notifications of these gateways.

@@ -54,8 +54,15 @@ impl PostgresStore {
     /// Returns the order store of this database.
     #[must_use]
     pub fn new(client: Client) -> Self {
+        Self::with_time_limit(client, locks::CALL_MAX)
+    }
+
+    /// As [`PostgresStore::new`], for a caller that does not retry. A change of orders fails with [`StoreError::Slow`]
+    /// after this time instead of half a second.
+    #[must_use]
+    pub fn with_time_limit(client: Client, limit: std::time::Duration) -> Self {
         let clock = DatabaseClock::default();
-        let locks = Arc::new(OrderLocks::new(client.clone(), clock.clone()));
+        let locks = Arc::new(OrderLocks::new(client.clone(), clock.clone(), limit));
         Self { client, clock, locks, spellings: Arc::default() }
     }
 

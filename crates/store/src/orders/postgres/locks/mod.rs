@@ -41,6 +41,8 @@ pub(super) struct OrderLocks {
     client: Client,
     clock: DatabaseClock,
     held_rows: HeldRows,
+    /// Time limit of a call, without the part per order.
+    call_max: Duration,
     /// Number of times that the time limit of a call is doubled. A call about a single order that takes too long adds
     /// one, and a successful call removes one.
     doublings: AtomicU32,
@@ -79,12 +81,12 @@ const HELD_FOR_LONG: Duration = Duration::from_millis(300);
 const ATTEMPT_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The time limit of a call is `CALL_MAX` plus `ORDER_MAX` per order. A batch normally takes a tenth of that limit.
-const CALL_MAX: Duration = Duration::from_millis(500);
+pub(super) const CALL_MAX: Duration = Duration::from_millis(500);
 const ORDER_MAX: Duration = Duration::from_millis(1);
 
 impl OrderLocks {
-    pub(super) fn new(client: Client, clock: DatabaseClock) -> Self {
-        Self { client, clock, held_rows: HeldRows::default(), doublings: AtomicU32::new(0) }
+    pub(super) fn new(client: Client, clock: DatabaseClock, call_max: Duration) -> Self {
+        Self { client, clock, held_rows: HeldRows::default(), call_max, doublings: AtomicU32::new(0) }
     }
 
     /// Locks the orders of these items and runs the statement for them. The statement must compare the clocks of
@@ -265,7 +267,7 @@ impl OrderLocks {
     fn time_limit(&self, orders: usize) -> Duration {
         let doublings = self.doublings.load(Ordering::Relaxed).min(8);
         let orders = u32::try_from(orders).unwrap_or(u32::MAX);
-        ((CALL_MAX + ORDER_MAX * orders) * 2u32.pow(doublings)).min(self.client.statement_timeout())
+        ((self.call_max + ORDER_MAX * orders) * 2u32.pow(doublings)).min(self.client.statement_timeout())
     }
 }
 
