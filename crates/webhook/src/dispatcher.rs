@@ -184,7 +184,7 @@ impl Dispatcher {
     }
 }
 
-/// Receives the next event at `at` or later. Events that may not be delivered yet stay in the queue.
+/// Receives the next event at `at` or later. Until then, events stay in RabbitMQ or in the consumer's prefetch.
 async fn receive_at(queue: &mut WebhookQueue, at: Instant) -> Option<WebhookMessage> {
     tokio::time::sleep_until(at.into()).await;
     queue.receive().await

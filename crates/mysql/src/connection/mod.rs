@@ -51,7 +51,8 @@ const STATEMENTS_MAX: usize = 500;
 /// Time limit for opening a connection.
 const CONNECT_MAX: Duration = Duration::from_secs(5);
 
-/// Time limit for a whole call. `session.rs` also limits single statements, but MySQL applies that only to `select`.
+/// Time limit of the wait for a connection, and again of the work with it. `session.rs` also limits single statements,
+/// but MySQL applies that only to `select`.
 const CALL_MAX: Duration = Duration::from_mins(1);
 
 /// Time after which an unused connection is closed. It is below the `wait_timeout` in `session.rs`, after which the

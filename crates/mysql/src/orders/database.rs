@@ -33,7 +33,7 @@ pub struct ShopDatabase {
     pub(super) turns: Turns,
 }
 
-/// Maximum number of orders per transaction. Customers wait for larger ones.
+/// Maximum number of orders per transaction. A larger one would keep customers waiting for its locks.
 pub(super) const TRANSACTION_ORDERS_MAX: usize = 32;
 
 /// Seconds for which a statement waits for a row that a customer has locked. Other customers wait meanwhile for the

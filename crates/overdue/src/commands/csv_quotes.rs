@@ -21,7 +21,7 @@ enum Position {
     /// Within a field that does not begin with a quote.
     Bare,
     Quoted,
-    /// After a quote within a quoted field: either the field ends here, or the quote is escaped by a second one.
+    /// After a quote within a quoted field: the field ends, perhaps after blanks, or a second quote escapes it.
     QuoteAfterQuoted,
 }
 

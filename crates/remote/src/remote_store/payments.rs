@@ -1,4 +1,4 @@
-//! Reports payments to the shop, and records them in Overdue's table.
+//! Reports payments to the shop, and records them in Overdue's table. `Payment::id` is the ID of the order.
 
 use std::collections::{HashMap, HashSet};
 
@@ -22,9 +22,9 @@ impl RemoteStore {
         by: &Actor,
         trace: Option<&TraceParent>,
     ) -> StoreResult<PaymentOutcome> {
-        // A payment whose transaction is refunded, or pays another trade, does not pay its order, so it is only
-        // recorded in Overdue's table. The others are reported with idempotency keys, so a report can be repeated
-        // without loading the orders first.
+        // A payment whose transaction is refunded, or pays another trade, does not pay its order, so the shop is not
+        // told. `pay` on Overdue's table applies the same rule, and only records it. The others are reported with
+        // idempotency keys, so a report can be repeated without loading the orders first.
         let refunded_or_shared = self.table.refunded_or_shared(payments).await?;
         let (not_reported, to_report): (Vec<Payment>, Vec<Payment>) =
             payments.iter().cloned().partition(|payment| refunded_or_shared.contains(&payment.id));
@@ -34,14 +34,16 @@ impl RemoteStore {
             let recorded = self.table.store().pay(&not_reported, by, trace).await?;
             time = recorded.time;
             replies.extend(recorded.items);
+            // These refusals replace the replies above.
             replies.extend(self.waiting_for_refund(&not_reported).await?);
         }
         if !to_report.is_empty() {
             let revivable = self.table.accepting_late(&to_report).await?;
             let Settled { now, verdicts, partial_failure } = self.report_payments(&to_report, &revivable, by).await?;
             time = ServerTime::from(now);
-            // Each payment to record, with the status that its order had at the shop before the payment: `Pending` if
-            // the payment has paid it, `Cancelled` if the payment is late, and `Paid` if another payment came first.
+            // Each payment to record, with the status that Overdue's row gets before the payment is applied to it:
+            // `Pending` if the payment has paid the order, `Cancelled` if the order had ended unpaid in any way, and
+            // `Paid` if another payment came first.
             let mut to_record = Vec::new();
             for payment in &to_report {
                 match verdicts.get(&payment.id) {
@@ -53,10 +55,11 @@ impl RemoteStore {
                     None => drop(replies.insert(payment.id.clone(), missing_reply())),
                 }
             }
-            let (mut to_record, other_replies) = self.still_to_record(to_record).await?;
+            let (mut to_record, other_replies) = self.record_if_ended_since(to_record).await?;
             replies.extend(other_replies);
-            replies.extend(self.record_own_closes(&mut to_record).await?);
+            replies.extend(self.reconcile_late_orders(&mut to_record).await?);
             replies.extend(self.table.record_payments(&to_record, by, trace).await?.items);
+            // If one of several calls to the shop has failed, the caller repeats the batch, which finds these records.
             partial_failure.map_or(Ok(()), Err)?;
         }
         Ok(Reply { time, items: replies })
@@ -76,7 +79,7 @@ impl RemoteStore {
         if !matches!(verdicts.get(&payment.id), Some(Ok(Outcome::Done(_)))) {
             return Ok(false);
         }
-        let (paid, replies) = self.still_to_record(vec![(payment, OrderStatus::Pending)]).await?;
+        let (paid, replies) = self.record_if_ended_since(vec![(payment, OrderStatus::Pending)]).await?;
         let recorded = self.table.record_payments(&paid, &by, None).await?.items;
         Ok(replies.into_values().chain(recorded.into_values()).any(|reply| matches!(reply, ItemReply::Done(_))))
     }
@@ -103,6 +106,7 @@ impl RemoteStore {
         Ok(stuck)
     }
 
+    /// Sends payments to the shop, and remembers the orders for which it has returned no result.
     async fn report_payments(
         &self,
         payments: &[Payment],
@@ -118,19 +122,19 @@ impl RemoteStore {
     /// since. The shop refunds such a payment itself, so it is recorded here without a refund. Returns the payments
     /// that the caller still has to record, and replies for the rest: those recorded here, and those whose order cannot
     /// be loaded now.
-    async fn still_to_record<'p>(
+    async fn record_if_ended_since<'p>(
         &self,
         to_record: Vec<(&'p Payment, OrderStatus)>,
     ) -> Result<(Vec<(&'p Payment, OrderStatus)>, PaymentReplies), StoreError> {
-        let (done, mut rest): (Vec<_>, Vec<_>) =
+        let (accepted, mut rest): (Vec<_>, Vec<_>) =
             to_record.into_iter().partition(|(_, status)| *status == OrderStatus::Pending);
         let (mut ended_since, mut replies) = (Vec::new(), HashMap::new());
-        if done.is_empty() {
+        if accepted.is_empty() {
             return Ok((rest, replies));
         }
-        let ids: Vec<OrderId> = done.iter().map(|(payment, _)| payment.id.clone()).collect();
+        let ids: Vec<OrderId> = accepted.iter().map(|(payment, _)| payment.id.clone()).collect();
         let (_, mut reported) = self.shop.load(&ids).await?;
-        for (payment, status) in done {
+        for (payment, status) in accepted {
             match reported.remove(&payment.id) {
                 Some(Ok(LoadResult::Order(facts))) => match facts.status {
                     OrderStatus::Pending | OrderStatus::Paid => rest.push((payment, status)),
@@ -150,7 +154,7 @@ impl RemoteStore {
     /// table, for example because a process died in between (`reconcile.rs`). This must come first: recording a late
     /// payment marks a pending row as cancelled, and the event `order.closed` would then never be published. Orders
     /// that cannot be loaded now are removed from `to_record` and get a reply.
-    async fn record_own_closes(
+    async fn reconcile_late_orders(
         &self,
         to_record: &mut Vec<(&Payment, OrderStatus)>,
     ) -> Result<PaymentReplies, StoreError> {

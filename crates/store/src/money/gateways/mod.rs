@@ -49,8 +49,8 @@ pub struct RegisteredGateway {
 }
 
 impl RegisteredGateway {
-    /// Returns the database that registered the account, unless that is this database. With a result, this database is
-    /// a copy and must not use the account. `places` comes from `table_places`, which lists this database first.
+    /// Returns the database that registered the account, unless that is this database. If there is one, this database
+    /// is a copy and must not use the account. `places` comes from `table_places`, which lists this database first.
     #[must_use]
     pub fn foreign_owner(&self, places: &[TablePlace]) -> Option<String> {
         foreign_owner(places, self.owner.as_deref()?)
@@ -77,6 +77,7 @@ pub async fn registered_gateways(client: &Client) -> Result<Vec<RegisteredGatewa
 }
 
 /// Returns gateways that orders name but that are not registered, with the number of overdue orders that wait for each.
+/// Only the ten gateways with the most such orders are considered, here and in [`unserved_gateways`].
 pub async fn unknown_gateways(client: &Client) -> Result<Vec<(String, i64)>, StoreError> {
     let waiting = orders_at_gateways(client).await?.into_iter();
     Ok(waiting.filter(|(.., is_registered)| !is_registered).map(|(name, orders, _)| (name, orders)).collect())
