@@ -153,11 +153,9 @@ pub(crate) fn order_path(id: &str) -> String {
 /// Makes an untrusted text, such as an order ID or a gateway's error, readable: control characters, invisible
 /// characters and those that change the reading direction become escapes. HTML is escaped by the templates, not here.
 pub(crate) fn plain(text: &str) -> String {
-    let hidden =
-        |c: char| matches!(c, '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2060}'..='\u{206f}' | '\u{feff}');
     let shown = |c: char| match c {
         '\n' | '\t' => c.to_string(),
-        c if c.is_control() || hidden(c) => c.escape_unicode().to_string(),
+        c if text::is_unprintable(c) => c.escape_unicode().to_string(),
         c => c.to_string(),
     };
     text.chars().map(shown).collect()

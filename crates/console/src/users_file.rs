@@ -74,7 +74,7 @@ impl Password {
 pub(crate) fn parse(text: &str) -> Result<BTreeMap<String, User>, InvalidUsers> {
     // The error's `Display` would quote the line, which may contain a password.
     let entries: BTreeMap<String, Entry> = toml::from_str(text).map_err(|error| {
-        let line = error.span().map(|span| text[..span.start].matches('\n').count() + 1);
+        let line = error.span().map(|span| text::line_at(text, span.start));
         let place = line.map_or(String::new(), |line| format!("line {line}: "));
         InvalidUsers(format!("{place}{}", error.message()))
     })?;

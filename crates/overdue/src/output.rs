@@ -29,9 +29,7 @@ pub(crate) fn print(line: impl Display) {
 /// Escapes control characters and invisible characters, so that a text from outside cannot control the terminal or be
 /// shown out of order.
 pub(crate) fn escape(text: &str) -> String {
-    let hidden =
-        |c: char| matches!(c, '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2060}'..='\u{206f}' | '\u{feff}');
-    let escaped = |c: char| if c.is_control() || hidden(c) { c.escape_unicode().to_string() } else { c.to_string() };
+    let escaped = |c: char| if text::is_unprintable(c) { c.escape_unicode().to_string() } else { c.to_string() };
     text.chars().map(escaped).collect()
 }
 

@@ -51,7 +51,7 @@ pub fn read_endpoints(path: &Path) -> Result<Vec<Endpoint>, BadFile> {
     let text = text::read(path).map_err(|error| BadFile(format!("cannot read {}: {error}", path.display())))?;
     let malformed = |error: toml::de::Error| {
         // The error's own text quotes the line, which may contain a key.
-        let line = error.span().map_or(1, |span| text[..span.start].matches('\n').count() + 1);
+        let line = error.span().map_or(1, |span| text::line_at(&text, span.start));
         let message = match error.message() {
             message if message.contains("map, expected a sequence") => {
                 "write [[endpoint]] with two brackets".to_owned()

@@ -14,7 +14,7 @@ pub(super) struct Source<'a> {
 
 impl Source<'_> {
     pub(super) fn line(&self, position: usize) -> usize {
-        self.text[..position].matches('\n').count() + 1
+        text::line_at(self.text, position)
     }
 
     pub(super) fn mistake(&self, position: usize, mistake: &str) -> BadShopFile {
