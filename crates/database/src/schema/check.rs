@@ -3,16 +3,14 @@
 use sqlx::migrate::Migration;
 use sqlx::{AssertSqlSafe, PgConnection};
 
-use super::migrations::{MIGRATOR, SHARED_TABLE, TABLE, needed};
+use super::migrations::{MIGRATOR, SHARED_TABLE, TABLE, has_table, needed};
 use super::{SchemaError, functions};
 use crate::encoding::unfit_encoding;
 use crate::tables::{SHOP_TABLES, TABLES};
 
 /// Returns the version of the schema if this program can work with it. Every role checks this before it starts.
 pub async fn check(connection: &mut PgConnection) -> Result<i64, SchemaError> {
-    let exists: bool =
-        sqlx::query_scalar("select to_regclass($1) is not null").bind(TABLE).fetch_one(&mut *connection).await?;
-    if !exists {
+    if !has_table(connection, TABLE).await? {
         return Err(missing(connection).await?);
     }
     let applied: Vec<(i64, bool, Vec<u8>)> =
@@ -96,8 +94,7 @@ async fn missing(connection: &mut PgConnection) -> Result<SchemaError, sqlx::Err
     if let Some((schema, search_path)) = other_schema {
         return Ok(SchemaError::OutOfSight { schema, search_path });
     }
-    let shared: bool =
-        sqlx::query_scalar("select to_regclass($1) is not null").bind(SHARED_TABLE).fetch_one(&mut *connection).await?;
+    let shared = has_table(connection, SHARED_TABLE).await?;
     let mut found = 0;
     if shared {
         // A shop's own migrations may be in this table too. sqlx numbers them by timestamps, which the limit leaves

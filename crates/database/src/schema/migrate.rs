@@ -6,7 +6,7 @@ use sqlx::migrate::MigrateError;
 use sqlx::{AssertSqlSafe, PgConnection};
 
 use super::check::{check, has_oldest_program};
-use super::migrations::{FILES, MIGRATOR, TABLE, move_migration_table, oldest_program};
+use super::migrations::{FILES, MIGRATOR, TABLE, has_table, move_migration_table, oldest_program};
 use super::{SchemaError, functions};
 use crate::encoding::unfit_encoding;
 
@@ -136,7 +136,7 @@ async fn newest_migration(connection: &mut PgConnection) -> Result<i64, sqlx::Er
 }
 
 async fn is_first_run(connection: &mut PgConnection) -> Result<bool, sqlx::Error> {
-    sqlx::query_scalar("select to_regclass($1) is null").bind(TABLE).fetch_one(connection).await
+    Ok(!has_table(connection, TABLE).await?)
 }
 
 /// Returns true if the schema for Overdue's tables already contains something called `orders`.

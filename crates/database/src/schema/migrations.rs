@@ -51,13 +51,7 @@ pub(super) fn needed() -> i64 {
 /// Moves Overdue's rows from `SHARED_TABLE` into `TABLE`, if that does not exist yet. The rows are recognised by
 /// version and checksum, so that those of the shop stay. `SHARED_TABLE` is dropped if it is empty afterwards.
 pub(super) async fn move_migration_table(connection: &mut PgConnection) -> Result<(), sqlx::Error> {
-    let (ours, shared): (bool, bool) =
-        sqlx::query_as("select to_regclass($1) is not null, to_regclass($2) is not null")
-            .bind(TABLE)
-            .bind(SHARED_TABLE)
-            .fetch_one(&mut *connection)
-            .await?;
-    if ours || !shared {
+    if has_table(connection, TABLE).await? || !has_table(connection, SHARED_TABLE).await? {
         return Ok(());
     }
     let (versions, checksums): (Vec<i64>, Vec<&[u8]>) =
@@ -86,6 +80,11 @@ pub(super) async fn move_migration_table(connection: &mut PgConnection) -> Resul
         sqlx::query(AssertSqlSafe(format!("drop table {SHARED_TABLE}"))).execute(&mut *transaction).await?;
     }
     transaction.commit().await
+}
+
+/// Returns true if the search path leads to a table of this name.
+pub(super) async fn has_table(connection: &mut PgConnection, name: &str) -> Result<bool, sqlx::Error> {
+    sqlx::query_scalar("select to_regclass($1) is not null").bind(name).fetch_one(connection).await
 }
 
 #[cfg(test)]
