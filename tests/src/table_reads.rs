@@ -1,5 +1,5 @@
-//! Counts of what is read from a table, by PostgreSQL's statistics. They cover all sessions of a database, and a session
-//! reports its reads up to ten seconds late, or when it ends.
+//! Counts of what is read from a table, by PostgreSQL's statistics. They cover all sessions of a database, and a
+//! session reports its reads up to ten seconds late, or when it ends.
 
 use database::Client;
 use sqlx::{PgConnection, PgTransaction};

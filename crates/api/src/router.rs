@@ -40,7 +40,7 @@ pub(crate) fn not_ready(reason: watch::Receiver<String>) -> Router {
     let readyz = move || refuse(reason.borrow().clone());
     let others = move || refuse("the process is not ready yet; /readyz gives the reason".to_owned());
     let router = Router::new().route("/healthz", get(health::healthz)).route("/readyz", get(readyz)).fallback(others);
-    // This server is replaced once the process is ready, so clients must not reuse the connection.
+    // Clients must not reuse the connection, because another server takes over once the process is ready.
     let closing = async |response: Response| ([(CONNECTION, "close")], response);
     with_limits(router.layer(map_response(closing)))
 }

@@ -46,7 +46,7 @@ pub struct OrderService {
     /// Name, for error messages, of the shop's own service or database in which orders are created and changed. `None`
     /// means that orders are in Overdue's database.
     pub remote_shop: Option<String>,
-    /// Whether the deployment closes orders or only watches them.
+    /// Mode of the deployment: it closes orders, or only watches them.
     pub mode: Mode,
     /// Bearer token for orders and timers. `None` means that only programs on this machine have access.
     pub token: Option<Token>,

@@ -156,8 +156,8 @@ pub(crate) fn notification(state: &Shared, trade_no: &str, in_gbk: bool) -> (Hea
     put("app_id", application.unwrap_or_else(|| ALIPAY_APP_ID.to_owned()));
     put("charset", if in_gbk { "GBK" } else { "utf-8" }.to_owned());
     put("subject", "tea & cakes \u{8336}".to_owned());
-    // This parameter has no value. A notification in GBK includes it in the signed text, and one in UTF-8 does not, so
-    // that a receiver is tested with both forms.
+    // `passback_params` has no value. A notification in GBK includes it in the signed text, and one in UTF-8 does not,
+    // so that a receiver is tested with both forms.
     put("passback_params", String::new());
     put("out_trade_no", trade_no.to_owned());
     if let Some(trade) = trade {

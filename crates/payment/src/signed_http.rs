@@ -76,8 +76,7 @@ impl SignedHttp {
         let status = response.status();
         let verified = self.verify(response.headers(), &format!("{} {nonce}", status.as_str()), response.body(), true);
         match status.as_u16() {
-            // These statuses need no signature, because they only become faults, and a fault never closes or pays an
-            // order.
+            // A status that only becomes a fault needs no signature, because a fault never closes or pays an order.
             429 => return Err(GatewayFault::RateLimited("HTTP 429".to_owned())),
             status @ (408 | 500..=599) => return Err(GatewayFault::Transient(format!("HTTP {status}"))),
             status @ (401 | 403) => return Err(GatewayFault::Unauthenticated(format!("HTTP {status}"))),

@@ -41,8 +41,8 @@ async fn missing_queues<'a>(topology: &'a Topology, inspection: &Inspection<'_>)
     let mut missing = Vec::new();
     for queue in &topology.queues {
         if let Err(error) = find_queue(&queue.name, &channel).await {
-            // RabbitMQ also reports NOT_FOUND for a queue that has crashed or has no leader, but with another text. Such
-            // a queue may have messages.
+            // RabbitMQ also reports NOT_FOUND for a queue that has crashed or has no leader, but with another text.
+            // Such a queue may have messages.
             if matches!(inspection.broker.error(&error), BrokerError::Topology(text) if text.contains("no queue '")) {
                 missing.push(queue.name.as_str());
             }

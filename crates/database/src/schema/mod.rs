@@ -1,8 +1,9 @@
-//! Schema of the database. [`migrate()`] applies the numbered files of `migrations/` once each (`migrations`), and then the
-//! SQL functions if their files have changed (`functions`). [`check()`] decides whether this program can use the result.
+//! Schema of the database. [`migrate()`] applies the numbered files of `migrations/` once each (`migrations`), and then
+//! the SQL functions if their files have changed (`functions`). [`check()`] decides whether this program can use the
+//! result.
 
-/// Pairs the names of files in a folder of the repository with their texts. The macro of sqlx for that would cost half a
-/// minute of compile time.
+/// Pairs the names of files in a folder of the repository with their texts. The macro of sqlx for that would cost half
+/// a minute of compile time.
 macro_rules! sql_files {
     ($folder:literal: $($name:literal)*) => {
         &[$(($name, include_str!(concat!("../../../../", $folder, "/", $name, ".sql")))),*]

@@ -14,7 +14,7 @@ impl Check<'_> {
     pub(super) async fn examine_statements(&mut self) -> Result<(), ShopError> {
         let (file, orders) = (self.file, &self.file.orders);
         // If the table of orders is wrong, all other statements would repeat that fault, so the examination ends here.
-        // It continues if only a right is missing, to collect all missing rights.
+        // A missing right does not end it, so that all missing rights are collected.
         let table_query = Statement::parse(&format!("select 1 from {}", orders.table.text), orders.table.line);
         if let Ok(table_query) = table_query
             && self.prepare("table", &table_query).await?.is_none()

@@ -49,8 +49,7 @@ pub(super) async fn examine(
             Ok(_) => {
                 let unfit = store::unfit_columns(&client).await?;
                 if unfit.is_empty() {
-                    // These checks use the session settings of a worker, so that they see the query plans that a worker
-                    // gets.
+                    // The client has a worker's settings, so that the checks see the query plans that a worker gets.
                     let settling = servers::client(settings, 1, Purpose::Settle)?;
                     findings.extend(store::slow_lookups(&settling).await?);
                     findings.extend(store::view_findings(&settling).await?.into_iter().map(escaped));

@@ -55,7 +55,7 @@ pub(super) fn refusal(status: u16, code: Option<&str>, message: &str) -> Refusal
             429 => GatewayFault::RateLimited(detail),
             202 => return Refusal::UserPaying,
             // A 404 without a code does not mean that the trade is missing: the URL is wrong, or a proxy has responded.
-            // It is not reported as `Misconfigured`, because the settings may be right in the second case.
+            // The fault is not `Misconfigured`, because the settings may be right in the second case.
             404 => GatewayFault::Protocol(detail),
             500..=599 | 408 => GatewayFault::Transient(detail),
             _ => GatewayFault::Protocol(detail),

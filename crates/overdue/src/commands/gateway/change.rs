@@ -1,9 +1,9 @@
 //! `overdue gateway default` and `overdue gateway forget`, which change the gateways that are registered in the
 //! database. A trade that a customer can still pay must go on being queried at the merchant account where it began.
 //!
-//! When another merchant account replaces a gateway's account, the trades of the old one stay under the name
-//! `gateway@account`. Each account also stores the identity of the database that registered it. If that identity
-//! differs from this database's, this database is a copy, and must not use the account.
+//! The trades of a merchant account that another one has replaced stay under the name `gateway@account`. Each account
+//! also stores the identity of the database that registered it. If that identity differs from this database's, this
+//! database is a copy, and must not use the account.
 
 use clap::ValueEnum;
 use database::Client;

@@ -54,7 +54,7 @@ impl Customer {
                 true => Ok(VisitOutcome::Done),
                 false => Ok(VisitOutcome::TooLate),
             },
-            // These customers neither cancel nor pay twice in mall. They pay late instead, which also causes a refund.
+            // Customers of mall pay late instead of paying twice or after a cancel, which also causes a refund.
             Behaviour::CancelAndPayAtGateway | Behaviour::PayTwice => self.pay_after_close().await,
         }
     }

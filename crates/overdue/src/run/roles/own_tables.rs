@@ -2,7 +2,7 @@ use database::Client;
 use finding::Finding;
 
 /// Logs missing indexes and faults of views at the start of a process, because both slow the roles down or stop them.
-/// They mostly occur where a shop has replaced Overdue's tables with views over its own tables.
+/// Such faults mostly occur where a shop has replaced Overdue's tables with views over its own tables.
 pub(super) async fn warn_of_findings(client: Client) {
     let warn = |Finding { object, problem, advice }| tracing::warn!(advice, "{object} {problem}");
     match store::slow_lookups(&client).await {

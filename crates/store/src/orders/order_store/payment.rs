@@ -43,8 +43,8 @@ pub enum PaymentOutcome {
     /// The order was paid before, but no gateway has confirmed that payment. An operator decides which of the two is
     /// refunded, and finds this one among the refunds.
     Disputed,
-    /// The transaction is recorded for another trade, and the gateway does not report that it pays both. An operator finds
-    /// it among the refunds.
+    /// The transaction is recorded for another trade, and the gateway does not report that it pays both. An operator
+    /// finds it among the refunds.
     Shared,
     /// A part of the payment was refunded at the gateway by hand. An operator finds it among the refunds.
     PartlyReturned,

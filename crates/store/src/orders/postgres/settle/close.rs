@@ -11,8 +11,8 @@ use crate::{Actor, CloseRequest, ClosedOrder, ItemReply, Reply, StoreResult};
 
 pub(crate) const CLOSE: &str = include_str!("close_orders.sql");
 
-/// Returns a function that makes the arguments of [`CLOSE`] for some orders. `is_closed_by_shop` is true if the shop has
-/// closed them already.
+/// Returns a function that makes the arguments of [`CLOSE`] for some orders. `is_closed_by_shop` is true if the shop
+/// has closed them already.
 pub(crate) fn columns(
     by: &Actor,
     trace: Option<&TraceParent>,

@@ -1,5 +1,5 @@
-//! Statements that settle orders: `close_orders.sql` closes them, and `record_payments.sql` records their payments. Each
-//! also writes stock, log and events. `close.rs` and `pay.rs` make their arguments and read their rows.
+//! Statements that settle orders: `close_orders.sql` closes them, and `record_payments.sql` records their payments.
+//! Each also writes stock, log and events. `close.rs` and `pay.rs` make their arguments and read their rows.
 //! CONTRIBUTING.md shows how to run `explain` on them in psql.
 
 pub(super) mod close;
