@@ -104,13 +104,13 @@ grant insert on outbox to overdue_operator;
 
 -- Every process stores its heartbeat. The sweep leader deletes old rows.
 grant select, insert, update, delete on processes to overdue_relay, overdue_worker, overdue_webhooks;
-grant select, insert, update on process_minutes to overdue_relay, overdue_worker, overdue_webhooks;
-grant delete on process_minutes to overdue_worker;
+grant select, insert, update on process_minutes, minute_totals to overdue_relay, overdue_worker, overdue_webhooks;
+grant delete on process_minutes, minute_totals to overdue_worker;
 -- Processes record the steps of each order.
 grant insert on order_trail to overdue_relay, overdue_worker, overdue_webhooks;
 grant select (at), delete on order_trail to overdue_worker;
 grant select on probes to overdue_relay, overdue_worker, overdue_webhooks;
-grant select on processes, process_minutes, probes, order_trail, operator_actions, checks to overdue_operator;
+grant select on processes, process_minutes, minute_totals, probes, order_trail, operator_actions, checks to overdue_operator;
 -- Operator actions are kept for a year.
 grant select (id, at, action, state, changed_at), update (state, after, changed_at), delete on operator_actions to overdue_worker;
 
@@ -123,7 +123,7 @@ grant insert, update on payments to overdue_console;
 grant insert on refunds to overdue_console;
 grant insert on order_log to overdue_console;
 grant update (due_at) on timers to overdue_console;
-grant insert, update on processes, process_minutes, probes, operator_actions, checks to overdue_console;
+grant insert, update on processes, process_minutes, minute_totals, probes, operator_actions, checks to overdue_console;
 grant delete on processes to overdue_console;
 
 -- Watch: every process compares its mode with that of the deployment, and the first one switches it.

@@ -47,7 +47,7 @@ const WITHOUT_TRIGGERS: &str = "drop trigger order_moved on orders;
 const WITHOUT_ITEMS: &str = "create or replace function overdue_items(id text) returns table (items text)
     language sql stable as $$ select 'null' $$";
 
-const PARTS: [Part; 13] = [
+const PARTS: [Part; 14] = [
     Part { name: "whole", what: "nothing left out", without: Without::Nothing },
     Part { name: "events", what: "the events", without: Without::Text("announced as (", "armed as (") },
     Part { name: "items", what: "the items in the events", without: Without::Schema(WITHOUT_ITEMS) },
@@ -64,6 +64,11 @@ const PARTS: [Part; 13] = [
         name: "pending_index",
         what: "the index of pending orders",
         without: Without::Schema("drop index orders_pending_by_deadline"),
+    },
+    Part {
+        name: "ended_index",
+        what: "the index of ended orders",
+        without: Without::Schema("drop index orders_ended_by_deadline"),
     },
     Part {
         name: "key_index",

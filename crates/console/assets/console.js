@@ -1,4 +1,4 @@
-// Optional features of the pages: automatic refresh, times in the reader's time zone, and the chart.
+// Optional features of the pages: automatic refresh, and times in the reader's time zone.
 "use strict";
 
 // The page is not refreshed while it is hidden, or while the user is about to press a button in it.
@@ -9,6 +9,9 @@ const isBusy = () => {
 document.addEventListener("htmx:before:request", (event) => {
   if (document.hidden || isBusy()) event.preventDefault();
 });
+
+// A refresh leaves open what the user has opened.
+htmx.config.morphIgnore.push("open");
 
 // A response that is not a page of the console, such as a proxy's error page, must not replace the content.
 document.addEventListener("htmx:before:swap", (event) => {
@@ -37,43 +40,11 @@ const zone = new Intl.DateTimeFormat(undefined, { hour: "2-digit", minute: "2-di
 const isUtc = new Date().getTimezoneOffset() === 0;
 
 function decorate() {
-  if (!isUtc) {
-    for (const time of document.querySelectorAll("time[datetime]")) {
-      const local = zone.format(new Date(time.dateTime));
-      if (time.dataset.local !== local) time.dataset.local = local;
-    }
+  if (isUtc) return;
+  for (const time of document.querySelectorAll("time[datetime]")) {
+    const local = zone.format(new Date(time.dateTime));
+    if (time.dataset.local !== local) time.dataset.local = local;
   }
-  draw();
-}
-
-let chart = null;
-let drawn = "";
-
-function draw() {
-  const holder = document.getElementById("chart");
-  const source = document.getElementById("points");
-  if (!holder || !source || typeof uPlot === "undefined") return;
-  const style = getComputedStyle(document.documentElement);
-  const colour = (name) => style.getPropertyValue(name).trim();
-  const width = Math.max(240, holder.clientWidth);
-  const key = source.dataset.points + width + colour("--text");
-  if (key === drawn) return;
-  drawn = key;
-  const points = JSON.parse(source.dataset.points);
-  if (chart) chart.destroy();
-  const line = (label, name) => ({ label, stroke: colour(name), width: 2, spanGaps: false, points: { size: 5 } });
-  const axis = { stroke: colour("--muted"), grid: { stroke: colour("--line"), width: 1 }, ticks: { stroke: colour("--line"), width: 1 } };
-  const ms = (_, values) => values.map((v) => (v >= 1000 ? v / 1000 + " s" : v + " ms"));
-  chart = new uPlot({
-    width,
-    height: 220,
-    tzDate: (seconds) => uPlot.tzDate(new Date(seconds * 1e3), "UTC"),
-    series: [{ label: "UTC" }, line(holder.dataset.half, "--good"), line(holder.dataset.most, "--accent"), line(holder.dataset.worst, "--bad")],
-    legend: { live: false },
-    cursor: { show: false },
-    axes: [{ ...axis, values: (_, seconds) => seconds.map((at) => new Date(at * 1e3).toISOString().slice(11, 16)) }, { ...axis, size: 64, values: ms }],
-    scales: { y: { range: (_, low, high) => [0, Math.max(high || 0, 50) * 1.1] } },
-  }, points, holder);
 }
 
 // A checkbox with `data-all` selects all checkboxes of that name.
@@ -95,6 +66,4 @@ document.addEventListener("keydown", (event) => {
 
 // Templates may hide that checkbox, because it does not work without this script.
 for (const box of document.querySelectorAll("input[data-all]")) box.hidden = false;
-window.addEventListener("resize", draw);
-window.matchMedia("(prefers-color-scheme: dark)").addEventListener("change", draw);
 decorate();

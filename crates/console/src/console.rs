@@ -9,11 +9,13 @@ use axum::extract::State;
 use broker::{Broker, Management, Topology};
 use database::{Client, SqlxPool};
 use order::Lanes;
+use remote::ShopService;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use worker::PassiveClose;
 
 use crate::access::Access;
+use crate::page::curves::TotalsCache;
 use crate::refusal_limiter::RefusalLimiter;
 use crate::report_cache::ReportCache;
 use crate::snapshot::{Queues, Snapshots};
@@ -37,6 +39,8 @@ pub struct Context {
     /// Name of the shop's own service or database, if the orders are stored there. The console cannot change such
     /// orders.
     pub shop: Option<String>,
+    /// Service of the shop, if it has the orders. It lists the pending ones.
+    pub service: Option<Arc<ShopService>>,
     /// Lanes, from which an order's next steps are predicted.
     pub lanes: Lanes,
     /// Runs `doctor`, `audit` and `watch`.
@@ -73,6 +77,7 @@ pub(crate) struct Console {
     pub(crate) snapshots: Arc<Snapshots>,
     pub(crate) refusal_limiter: RefusalLimiter,
     pub(crate) watch_report: ReportCache,
+    pub(crate) totals: TotalsCache,
     pub(crate) warnings: trace::Throttle,
 }
 
@@ -89,6 +94,7 @@ impl Console {
             context,
             refusal_limiter: RefusalLimiter::default(),
             watch_report: ReportCache::default(),
+            totals: TotalsCache::default(),
             warnings: trace::Throttle::default(),
         }
     }

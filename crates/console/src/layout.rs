@@ -44,6 +44,7 @@ pub(crate) struct Notice {
     pub(crate) undo: Option<i64>,
 }
 
+/// Link in the menu, or among the choices of a page.
 pub(crate) struct MenuEntry {
     pub(crate) href: String,
     pub(crate) text: &'static str,

@@ -24,7 +24,6 @@ mod format;
 mod layout;
 mod page;
 mod page_request;
-mod paid_meter;
 mod parameters;
 mod reference;
 mod refusal_limiter;

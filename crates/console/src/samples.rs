@@ -7,13 +7,12 @@ use std::time::Duration;
 use axum::http::HeaderMap;
 use broker::QueueState;
 use serde_json::json;
-use store::{Count, Heartbeat, Lateness, MinuteTotals, Overview, ProcessRow, RegisteredGateway, Waiting};
+use store::{Count, Heartbeat, Lateness, Overview, ProcessRow, RegisteredGateway, Totals, Waiting};
 use time::OffsetDateTime;
 
 use crate::access::Visitor;
 use crate::layout::Layout;
 use crate::page_request::PageRequest;
-use crate::paid_meter::PaidRate;
 use crate::snapshot::{DatabaseState, LastResponse, Snapshot};
 use crate::text::Language;
 use crate::users_file::Role;
@@ -42,6 +41,7 @@ pub(crate) fn process() -> ProcessRow {
         counters: BTreeMap::new(),
         circuits: Vec::new(),
         lateness: Lateness::default(),
+        paid: 0,
         fired: 0,
         rescued: 0,
     };
@@ -59,6 +59,7 @@ pub(crate) fn database() -> DatabaseState {
         is_gone: false,
         owner: None,
     };
+    let at = now() - Duration::from_secs(30);
     DatabaseState {
         mode: store::Mode::Closing,
         overview: Overview {
@@ -75,13 +76,12 @@ pub(crate) fn database() -> DatabaseState {
             is_swept: true,
         },
         processes: vec![process()],
-        minutes: vec![MinuteTotals { at: now() - Duration::from_secs(30), lateness, fired: 0 }],
+        minutes: Arc::new(vec![Totals { at, lateness, paid: Some(3_713), parked_messages: None, outbox_rows: None }]),
         groups: Vec::new(),
         gateways: vec![gateway],
         stopped: Vec::new(),
         under_way: Vec::new(),
         shop_outage: None,
-        paid_rate: Some(PaidRate { per_second: 41.26, period: Duration::from_secs(60) }),
     }
 }
 

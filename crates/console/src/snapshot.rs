@@ -7,13 +7,11 @@ use std::time::{Duration, Instant};
 use broker::{Broker, Management, QueueState, Topology};
 use database::Client;
 use store::{
-    ActionRow, CircuitState, MinuteTotals, Mode, OperatorActions, Overview, ParkedGroup, ParkedTable, ProcessRow,
-    Processes, RegisteredGateway, ShopOutage, ShopSearch, StoppedEndpoint, StoppedEndpoints, StoreError,
+    ActionRow, CircuitState, Mode, OperatorActions, Overview, ParkedGroup, ParkedTable, ProcessRow, Processes,
+    RegisteredGateway, ShopOutage, ShopSearch, StoppedEndpoint, StoppedEndpoints, StoreError, Totals,
 };
 use time::OffsetDateTime;
 use tokio::time::timeout;
-
-use crate::paid_meter::{PaidMeter, PaidRate};
 
 /// `Snapshots` caches the state of PostgreSQL and RabbitMQ. Pages call `latest`, and actions call `renew`; both start
 /// `refresh`, which runs the queries.
@@ -39,7 +37,6 @@ struct State {
     snapshot: Snapshot,
     refreshed_at: Option<Instant>,
     queues_refreshed_at: Option<Instant>,
-    paid_meter: PaidMeter,
 }
 
 /// `Snapshot` is the state of PostgreSQL and RabbitMQ at about the same time.
@@ -62,8 +59,8 @@ pub(crate) struct DatabaseState {
     pub(crate) mode: Mode,
     pub(crate) overview: Overview,
     pub(crate) processes: Vec<ProcessRow>,
-    /// Work of all processes per minute, for the chart of lateness.
-    pub(crate) minutes: Vec<MinuteTotals>,
+    /// Work of all processes per minute of the last hour.
+    pub(crate) minutes: Arc<Vec<Totals>>,
     /// Parked messages by reason.
     pub(crate) groups: Vec<ParkedGroup>,
     pub(crate) gateways: Vec<RegisteredGateway>,
@@ -73,8 +70,6 @@ pub(crate) struct DatabaseState {
     pub(crate) under_way: Vec<ActionRow>,
     /// Failure of the database with the shop's orders.
     pub(crate) shop_outage: Option<ShopOutage>,
-    /// `None` means that the console has not measured for long enough.
-    pub(crate) paid_rate: Option<PaidRate>,
 }
 
 /// Maximum age of a snapshot. It is just below the shortest refresh interval of a page.
@@ -89,7 +84,7 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
 /// Time for which a page waits for a refresh if it has an older snapshot to show.
 const WAIT: Duration = Duration::from_millis(50);
 
-/// Minutes in the chart.
+/// Number of completed minutes whose totals are loaded.
 pub(crate) const MINUTES: u32 = 60;
 
 /// Bound up to which the messages of a group are counted.
@@ -182,22 +177,18 @@ impl Snapshots {
     /// Queries the servers, unless another caller has just done so.
     async fn refresh(self: Arc<Self>) {
         let _refreshing = self.refreshing.lock().await;
-        let (is_old, queues_are_old, minutes) = {
+        let (is_old, queues_are_old) = {
             let state = self.state();
             let is_old = state.refreshed_at.is_none_or(|at| at.elapsed() >= FRESH_FOR);
             let queues_are_old = state.queues_refreshed_at.is_none_or(|at| at.elapsed() >= QUEUES_FRESH_FOR);
-            // Minutes that were loaded already are kept, because finished ones do not change.
-            (is_old, queues_are_old, state.snapshot.database.value().map_or_else(Vec::new, |last| last.minutes.clone()))
+            (is_old, queues_are_old)
         };
         if !is_old {
             return;
         }
         let queues = async { if queues_are_old { self.queues.query().await } else { None } };
-        let (mut database, queues) = tokio::join!(within_timeout(load_database_state(&self.client, minutes)), queues);
+        let (database, queues) = tokio::join!(within_timeout(load_database_state(&self.client)), queues);
         let mut state = self.state();
-        if let Ok(database) = &mut database {
-            database.paid_rate = state.paid_meter.read(&database.processes, database.overview.now);
-        }
         state.snapshot.database.update(database);
         state.refreshed_at = Some(Instant::now());
         if let Some(queues) = queues {
@@ -234,27 +225,17 @@ async fn within_timeout<T, E: std::fmt::Display>(query: impl Future<Output = Res
     }
 }
 
-/// Loads the state of the database. `minutes` has the totals per minute from the previous snapshot. They are reused
-/// except for the last two, which may have grown since, because processes add their work only with their next
-/// heartbeat.
-async fn load_database_state(client: &Client, mut minutes: Vec<MinuteTotals>) -> Result<DatabaseState, StoreError> {
-    let processes = Processes::new(client.clone());
-    let since = minutes.last().map(|minute| minute.at - Duration::from_secs(60));
-    minutes.retain(|minute| since.is_some_and(|since| minute.at < since));
-    minutes.extend(processes.minutes(MINUTES, since).await?);
-    let first = minutes.len().saturating_sub(MINUTES as usize + 1);
-    minutes.drain(..first);
+async fn load_database_state(client: &Client) -> Result<DatabaseState, StoreError> {
     Ok(DatabaseState {
         mode: Mode::of(client).await?,
         overview: store::overview(client).await?,
-        processes: processes.all().await?,
-        minutes,
+        processes: Processes::new(client.clone()).all().await?,
+        minutes: Arc::new(store::totals(client, Duration::from_mins(1), MINUTES).await?),
         groups: ParkedTable::new(client.clone()).groups_up_to(GROUP_MAX).await?,
         gateways: store::registered_gateways(client).await?,
         stopped: StoppedEndpoints::new(client.clone()).all().await?,
         under_way: OperatorActions::new(client.clone()).under_way(UNDER_WAY_MAX).await?,
         shop_outage: ShopSearch::new(client.clone()).outage().await?,
-        paid_rate: None,
     })
 }
 

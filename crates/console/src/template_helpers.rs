@@ -4,6 +4,7 @@ use std::fmt::Display;
 
 use time::OffsetDateTime;
 
+use crate::asset;
 use crate::format::{Moment, duration_in, money, number, order_path, plain};
 use crate::layout::Layout;
 use crate::text::{advice, fill};
@@ -15,6 +16,11 @@ impl Layout {
 
     pub(crate) fn link(&self, path: &str) -> String {
         self.request.link(path)
+    }
+
+    /// Returns the link to a style sheet, a script or the icon.
+    pub(crate) fn asset(&self, name: &str) -> String {
+        format!("{}assets/{name}?v={}", self.request.root(), *asset::VERSION)
     }
 
     /// Returns the link to an order's page.
@@ -37,6 +43,11 @@ impl Layout {
         plain(text.as_deref().unwrap_or_default())
     }
 
+    /// As [`Self::plain`]; a missing text is a dash.
+    pub(crate) fn or_dash(&self, text: &Option<String>) -> String {
+        plain(text.as_deref().unwrap_or("–"))
+    }
+
     /// As [`Self::plain`], for the first characters of a text.
     pub(crate) fn beginning(&self, text: &str, characters_max: usize) -> String {
         plain(&text.chars().take(characters_max).collect::<String>())
@@ -45,6 +56,15 @@ impl Layout {
     /// Returns the advice for a message that was parked for this reason.
     pub(crate) fn advice(&self, reason: &str) -> &'static str {
         advice(reason, self.language())
+    }
+
+    /// Returns the CSS class for the status of an order.
+    pub(crate) fn tone(&self, status: &str) -> &'static str {
+        match status {
+            "paid" => "good",
+            "pending" => "warn",
+            _ => "plain",
+        }
     }
 
     pub(crate) fn number(&self, value: &i64) -> String {

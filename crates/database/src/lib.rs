@@ -44,7 +44,7 @@ pub use error::DatabaseError;
 pub use hidden_rows::HiddenRows;
 pub use pool::{PoolSettings, PoolState, STATEMENT_TIMEOUT, SqlxConnection, SqlxPool, answer_timeout};
 pub use row_security::is_refused_by_row_security;
-pub use schema::{SchemaError, check, migrate};
+pub use schema::{SchemaError, build_list_index, check, migrate};
 pub use session::Purpose;
 pub use session_comparison::{Difference, SessionProperties, differences, session_properties};
 pub use sqlstate::means_busy;

@@ -2,13 +2,14 @@
 //! other table in their place.
 
 /// Overdue's tables. Those of [`SHOP_TABLES`] may be views over a shop's own.
-pub(crate) const TABLES: [&str; 32] = [
+pub(crate) const TABLES: [&str; 33] = [
     "api_requests",
     "checks",
     "freed_stock",
     "gateways",
     "idempotency_keys",
     "inventory",
+    "minute_totals",
     "missing_stock",
     "operator_actions",
     "order_book",

@@ -71,6 +71,14 @@ impl OrderLocation {
         }
     }
 
+    /// Returns the service of the shop, if it has the orders.
+    pub(crate) fn service(&self) -> Option<Arc<ShopService>> {
+        match self {
+            Self::ShopService(service) => Some(Arc::clone(service)),
+            Self::Database | Self::ShopTables(..) => None,
+        }
+    }
+
     /// Checks the location when a process starts, and logs a remote one. Fails if other processes of the deployment use
     /// another location. `settles` is true if this process settles orders. The first such process registers its
     /// location. Each fails if this database is a copy of one that uses the same shop, and warns of held orders in

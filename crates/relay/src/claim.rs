@@ -38,6 +38,8 @@ pub(crate) struct ClaimedEvent {
     pub(crate) traceparent: Option<String>,
     /// Time since the row was written.
     pub(crate) age: Duration,
+    /// Time of the claim, by the database's clock.
+    pub(crate) claimed_at: OffsetDateTime,
 }
 
 impl FromRow<'_, PgRow> for ClaimedEvent {
@@ -52,6 +54,7 @@ impl FromRow<'_, PgRow> for ClaimedEvent {
             data: row.try_get("data")?,
             traceparent: row.try_get("traceparent")?,
             age: Duration::try_from_secs_f64(row.try_get("age_s")?).unwrap_or_default(),
+            claimed_at: row.try_get("claimed_at")?,
         })
     }
 }
@@ -103,7 +106,7 @@ macro_rules! event_columns {
     () => {
         "o.id, left(o.order_id, 200) as order_id,
          greatest(least(o.due_at, '9000-01-01Z'), '2000-01-01Z') as due_at, o.event, o.event_id, greatest(o.events, 1) as events, o.data::text, o.traceparent,
-         extract(epoch from clock_timestamp() - o.created_at)::float8 as age_s"
+         extract(epoch from clock_timestamp() - o.created_at)::float8 as age_s, clock_timestamp() as claimed_at"
     };
 }
 pub(crate) use event_columns;

@@ -59,7 +59,7 @@ fn messages(
     let traceparent = row.traceparent.as_ref().and_then(|text| text.parse::<TraceParent>().ok());
     let mut message = |kind: &str, id: &str, order: &str, time, data: &RawValue| {
         if let Some(trail) = trail.as_deref_mut() {
-            trail.push((order.to_owned(), kind.to_owned()));
+            trail.push(TrailEntry { subject: order.to_owned(), detail: kind.to_owned(), at: row.claimed_at });
         }
         let order = OrderId::new(order).map_err(|error| (ParkReason::IllegalOrderId, error.to_string()))?;
         Ok(Event { id, source, kind, subject: &order, time, data, traceparent: traceparent.as_ref() }.into())

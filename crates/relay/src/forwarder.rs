@@ -2,6 +2,7 @@ use std::time::{Duration, Instant};
 
 use broker::{PublishError, Publisher};
 use database::{DatabaseError, SqlxConnection, SqlxPool};
+use order::EventKind;
 use tokio_util::sync::CancellationToken;
 
 use crate::RelayMetrics;
@@ -124,6 +125,8 @@ impl Forwarder {
             RowKind::Timeouts => self.metrics.orders.inc_by(results.published.len() as u64),
             RowKind::Events | RowKind::RefusedEvents => self.metrics.events.inc_by(results.published_messages as u64),
         };
+        let paid = results.accepted_keys.get(EventKind::OrderPaid.as_str());
+        self.metrics.paid_events.inc_by(paid.copied().unwrap_or(0) as u64);
         match (batch.failure, results.failure) {
             (Some(error), _) => Err(error.into()),
             (None, Some(error)) => Err(error.into()),

@@ -10,6 +10,7 @@ use trace::TraceParent;
 
 use crate::claim::ClaimedTimeout;
 use crate::publication::Publication;
+use crate::trail::TrailEntry;
 
 /// Returns the messages for these timeouts. Timeouts of the same kind and shard share a message if they are due within
 /// `window` of each other.
@@ -28,7 +29,11 @@ pub(crate) fn publications(
     for ((kind, shard), timeouts) in routes {
         for group in coalesce(timeouts, |timeout| timeout.due, now, window, wire::ORDERS_MAX) {
             let message = message(&group, kind, shard, lanes, now);
-            let entry = |timeout: &ClaimedTimeout| (timeout.id.to_string(), trail_detail(timeout, &message));
+            let entry = |timeout: &ClaimedTimeout| TrailEntry {
+                subject: timeout.id.to_string(),
+                detail: trail_detail(timeout, &message),
+                at: now,
+            };
             let trail = if with_trail { group.iter().map(entry).collect() } else { Vec::new() };
             publications.push(Publication {
                 rows: group.into_iter().map(|timeout| timeout.row).collect(),

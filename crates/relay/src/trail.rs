@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use governor::{DefaultDirectRateLimiter, Quota, RateLimiter};
 use sqlx::{Connection as _, PgConnection};
+use time::OffsetDateTime;
 
 /// Limits the rate of trail entries, and stops them for a while after an error. Clones share the limit.
 #[derive(Clone)]
@@ -17,8 +18,16 @@ struct Limit {
     paused_until: Mutex<Option<Instant>>,
 }
 
-/// Entry of the trail: the ID of an order or timer, and a description of what was sent for it.
-pub(crate) type TrailEntry = (String, String);
+/// Entry of the trail.
+pub(crate) struct TrailEntry {
+    /// ID of an order or timer.
+    pub(crate) subject: String,
+    /// Description of what was sent.
+    pub(crate) detail: String,
+    /// Time at which the row was claimed, by the database's clock. The confirm would be too late for the history,
+    /// because a consumer may receive the message before it.
+    pub(crate) at: OffsetDateTime,
+}
 
 const ENTRIES_PER_SECOND: NonZeroU32 = NonZeroU32::new(100).unwrap();
 const ENTRIES_PER_BURST: NonZeroU32 = NonZeroU32::new(1_000).unwrap();
@@ -63,12 +72,14 @@ pub(crate) async fn write(
         return Ok(());
     }
     let (subjects, details): (Vec<&str>, Vec<&str>) =
-        entries.iter().map(|(subject, detail)| (subject.as_str(), detail.as_str())).unzip();
-    let insert = "insert into order_trail (subject, step, actor, detail)
-                  select subject, $1, 'relay', detail from unnest($2::text[], $3::text[]) as entries (subject, detail)";
+        entries.iter().map(|entry| (entry.subject.as_str(), entry.detail.as_str())).unzip();
+    let times: Vec<OffsetDateTime> = entries.iter().map(|entry| entry.at).collect();
+    let insert = "insert into order_trail (subject, step, actor, detail, at)
+                  select subject, $1, 'relay', detail, at
+                  from unnest($2::text[], $3::text[], $4::timestamptz[]) as entries (subject, detail, at)";
     let mut transaction = connection.begin().await?;
     sqlx::query("set local lock_timeout = '100ms'").execute(&mut *transaction).await?;
-    sqlx::query(insert).bind(step).bind(subjects).bind(details).execute(&mut *transaction).await?;
+    sqlx::query(insert).bind(step).bind(subjects).bind(details).bind(times).execute(&mut *transaction).await?;
     transaction.commit().await
 }
 

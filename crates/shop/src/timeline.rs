@@ -33,8 +33,9 @@ pub async fn timeline(connection: &mut PgConnection, id: &OrderId) -> Result<Vec
         entries.push(of_gateway(at, "trade not found", detail, &gateway));
     }
     let refunds: Vec<(String, String, String, OffsetDateTime, Option<OffsetDateTime>)> = sqlx::query_as(
-        "select refund_no, gateway, reason, created_at, succeeded_at from refunds
-         where order_id = $1 order by created_at",
+        // `succeeded_at` is by the gateway's clock and in whole seconds, so it may precede the request of the refund.
+        "select refund_no, gateway, reason, created_at, case when succeeded_at is not null then updated_at end
+         from refunds where order_id = $1 order by created_at",
     )
     .bind(id.as_str())
     .fetch_all(&mut *connection)

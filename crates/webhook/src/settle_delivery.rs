@@ -75,7 +75,7 @@ impl Dispatcher {
                 (OrderStep::Undelivered, format!("{event}: attempt {made}: {}", failure.why))
             }
         };
-        self.step_log.record(step, &self.client.endpoint().name, std::iter::once(subject), &detail);
+        self.step_log.record(step, Instant::now(), &self.client.endpoint().name, std::iter::once(subject), &detail);
     }
 
     /// Closes the circuit breaker after a success. Returns true if it was open.

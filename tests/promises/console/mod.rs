@@ -2,7 +2,11 @@
 
 mod actions;
 mod below_a_path;
+mod curves;
 mod extra;
+mod order_list;
+mod order_page;
 mod pages;
 mod processes;
 pub(crate) mod stage;
+mod upgrade;

@@ -8,6 +8,7 @@ use shop::NewOrder;
 use tests::{EndpointFile, Proxy, Receiver, Reply, SHOP_KEY, World, endpoint, eventually, simulator};
 use url::Url;
 
+use super::order_page::titles;
 use super::stage::{ACTS, Stage, park, redirect};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -49,12 +50,10 @@ async fn the_story_of_an_order_has_its_late_payment_and_its_refund_and_who_did_w
     ] {
         stage.shows(&path, step).await;
     }
-    let page = stage.page(&path).await;
-    let at = |text: &str| page.find(text).unwrap_or_else(|| panic!("no {text} in {page}"));
-    assert!(
-        at("order created") < at("gateway queried") && at("gateway queried") < at("late payment"),
-        "in their order"
-    );
+    let history = titles(&stage.page(&path).await, "story");
+    let steps = ["order created", "gateway queried", "closed", "payment notification", "late payment: refund recorded"];
+    let places = steps.map(|step| history.iter().position(|title| title == step).expect(step));
+    assert!(places.is_sorted(), "{history:?}");
     stage.end().await;
     world.close().await;
 }
@@ -99,7 +98,7 @@ async fn the_picture_on_the_first_page_links_each_part_to_its_page_without_a_scr
         ("Outbox", "/console/processes"),
         ("Lanes", "/console/lanes"),
         ("Held in memory", "/console/processes"),
-        ("Closed", "/console/orders"),
+        ("Closed", "/console/orders?show=closed"),
         ("Paid", "/console/gateways"),
         ("Parked", "/console/parked"),
     ] {

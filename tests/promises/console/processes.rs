@@ -1,6 +1,6 @@
 //! Who is at work, and what they say of themselves.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use database::Purpose;
 use sqlx::AssertSqlSafe;
@@ -24,6 +24,7 @@ fn beat(id: &str, late: Vec<u64>, max_ms: u64, rescued: u64) -> Heartbeat {
         held_orders: 3,
         counters: [("closed".to_owned(), late.iter().sum())].into(),
         circuits: Vec::new(),
+        paid: 2 * late.iter().sum::<u64>(),
         lateness: Lateness { counts: late, max: Duration::from_millis(max_ms) },
         fired: 0,
         rescued,
@@ -33,7 +34,15 @@ fn beat(id: &str, late: Vec<u64>, max_ms: u64, rescued: u64) -> Heartbeat {
 #[tokio::test(flavor = "multi_thread")]
 async fn what_a_process_says_twice_counts_once() {
     let world = World::bare(&[]).await;
-    let processes = Processes::new(world.client(2, Purpose::Shop));
+    let client = world.client(2, Purpose::Shop);
+    let processes = Processes::new(client.clone());
+    let totals = async || {
+        let (minutes, mut all) =
+            (store::totals(&client, Duration::from_mins(1), 5).await.unwrap(), Lateness::default());
+        minutes.iter().for_each(|minute| all.add(&minute.lateness));
+        assert_eq!(minutes.iter().filter_map(|minute| minute.paid).sum::<u64>(), 2 * all.count());
+        all
+    };
     let (one, other) = ("00000000-0000-0000-0000-000000000001", "00000000-0000-0000-0000-000000000002");
     let counts = |first, last| [vec![first], vec![0; 13], vec![last]].concat();
     processes.record_heartbeat(&beat(one, counts(5, 0), 9, 0)).await.unwrap();
@@ -42,18 +51,14 @@ async fn what_a_process_says_twice_counts_once() {
     processes.record_heartbeat(&beat(one, counts(8, 1), 8_000_000, 2)).await.unwrap();
     processes.record_heartbeat(&beat(one, counts(8, 1), 0, 2)).await.unwrap();
     processes.record_heartbeat(&beat(other, counts(1, 0), 3, 0)).await.unwrap();
-    let minutes = processes.minutes(5, None).await.unwrap();
-    let mut all = Lateness::default();
-    minutes.iter().for_each(|minute| all.add(&minute.lateness));
+    let all = totals().await;
     assert_eq!((all.counts[0], all.counts[14], all.max), (9, 1, Duration::from_millis(8_000_000)));
     assert_eq!(processes.rescued_by_hour().await.unwrap().iter().map(|(_, count)| count).sum::<u64>(), 2);
     // A row that is gone is no reason to count all of it anew.
     assert!(processes.remove(one).await.unwrap());
     processes.record_heartbeat(&Heartbeat { is_first: false, ..beat(one, counts(9, 1), 7, 2) }).await.unwrap();
     processes.record_heartbeat(&Heartbeat { is_first: false, ..beat(one, counts(10, 1), 7, 2) }).await.unwrap();
-    let mut again = Lateness::default();
-    processes.minutes(5, None).await.unwrap().iter().for_each(|minute| again.add(&minute.lateness));
-    assert_eq!(again.count(), all.count() + 1);
+    assert_eq!(totals().await.count(), all.count() + 1);
     assert!(!processes.remove_silent(one).await.unwrap(), "it is at work");
     let known = processes.all().await.unwrap();
     let said = &known.iter().find(|process| process.heartbeat.id == one).unwrap().heartbeat;
@@ -85,7 +90,10 @@ async fn what_a_process_says_twice_counts_once() {
     world.execute("update processes set seen_at = now() - interval '2 hours' where id::text like '%1'").await;
     world.execute("update process_minutes set minute = minute - interval '2 days'").await;
     processes.tidy().await.unwrap();
-    assert_eq!((processes.all().await.unwrap().len(), processes.minutes(9_999, None).await.unwrap().len()), (1, 0));
+    assert_eq!(
+        (processes.all().await.unwrap().len(), world.number("select count(*) from process_minutes").await),
+        (1, 0)
+    );
     world.close().await;
 }
 
@@ -127,7 +135,8 @@ async fn a_step_that_waited_to_be_written_down_is_as_old_as_it_is() {
     let (step_log, stop) = (StepLog::default(), CancellationToken::new());
     let writer = step_log.writer(world.client(1, Purpose::Shop)).expect("the first");
     let writing = tokio::spawn(writer.run(stop.clone()));
-    let tell = |subject| step_log.record(OrderStep::GatewayQueried, "worker", [subject].into_iter(), "closed");
+    let tell =
+        |subject| step_log.record(OrderStep::GatewayQueried, Instant::now(), "worker", [subject].into_iter(), "closed");
     let written = async |subject: &str| {
         let query = format!("select count(*) from order_trail where subject = '{subject}'");
         eventually("the step is written down", async || world.number(&query).await > 0).await;
@@ -164,9 +173,9 @@ async fn a_step_that_is_recorded_during_the_last_write_is_stored_before_the_stop
     let writing = tokio::spawn(writer.run(stop.clone()));
     let mut locked = world.pool.begin().await.unwrap();
     sqlx::raw_sql("lock table order_trail in access exclusive mode").execute(&mut *locked).await.unwrap();
-    step_log.record(OrderStep::Refund, "worker", ["A-1"].into_iter(), "requested");
+    step_log.record(OrderStep::Refund, Instant::now(), "worker", ["A-1"].into_iter(), "requested");
     eventually("the first step waits", async || world.waiting_for_locks().await > 0).await;
-    step_log.record(OrderStep::Refund, "worker", ["A-2"].into_iter(), "requested");
+    step_log.record(OrderStep::Refund, Instant::now(), "worker", ["A-2"].into_iter(), "requested");
     stop.cancel();
     locked.rollback().await.unwrap();
     writing.await.unwrap();

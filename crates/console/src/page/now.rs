@@ -1,16 +1,16 @@
-//! The first page: whether anything is wrong, how orders flow, and how late they close.
+//! The first page: whether anything is wrong, how orders flow now and over time, and how late they close.
 
-use std::time::Duration;
+use std::sync::Arc;
 
 use askama::Template;
 use axum::response::Response;
-use serde_json::json;
-use store::Lateness;
+use store::{Lateness, Totals};
 use time::OffsetDateTime;
 
 use crate::console::ConsoleState;
 use crate::format::{count, duration, number};
 use crate::layout::{Layout, render};
+use crate::page::curves::{Curves, Period};
 use crate::page::flow::{FlowFacts, FlowPicture};
 use crate::page::problems::{Problem, problems};
 use crate::snapshot::{DatabaseState, MINUTES};
@@ -24,8 +24,8 @@ struct NowPage {
     /// True if the database has responded at least once.
     has_data: bool,
     latencies: Vec<Latency>,
-    /// Points of the chart, as JSON.
-    points: String,
+    /// Section with the curves, as HTML.
+    curves: String,
     pending: Vec<PendingCount>,
 }
 
@@ -44,6 +44,8 @@ struct Latency {
 struct PendingCount {
     name: &'static str,
     count: String,
+    /// Link to the list of what is counted.
+    href: Option<String>,
     oldest: Option<OffsetDateTime>,
 }
 
@@ -53,10 +55,16 @@ pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
     let database = l.snapshot.database.value();
     let latencies = database.map_or_else(Vec::new, |database| latencies(database, &l));
     let closed_per_second = latencies.first().map(|latest| latest.per_second);
-    let flow = FlowPicture::new(&l, &problems, &FlowFacts { has_broker, has_remote_orders, closed_per_second });
+    let paid_per_second = database.map(|database| paid_per_second(database, l.now));
+    let facts = FlowFacts { has_broker, has_remote_orders, closed_per_second, paid_per_second };
+    let flow = FlowPicture::new(&l, &problems, &facts);
+    let period = Period::parse(l.request.query.get("period"));
+    let totals = console.totals.get(&console.context.client, &l, period).await;
+    let (loaded, read_at) = totals.last.unwrap_or((Arc::default(), l.now));
+    let curves = Curves::new(&l, period, &loaded, read_at).with_error(totals.error).to_string();
     render(&NowPage {
         has_data: database.is_some(),
-        points: database.map_or_else(String::new, |database| points(database, l.now)),
+        curves,
         pending: database.map_or_else(Vec::new, |database| pending(database, &l)),
         problems,
         flow,
@@ -72,12 +80,9 @@ fn latencies(database: &DatabaseState, l: &Layout) -> Vec<Latency> {
 
 /// Returns the latency in the last `minutes` full minutes and in the current one so far.
 fn latency(database: &DatabaseState, now: OffsetDateTime, period: &'static str, minutes: i64) -> Latency {
-    let begin = begin_of_minute(now) - time::Duration::minutes(minutes);
+    let (totals, seconds) = recent(database, now, minutes);
     let mut late = Lateness::default();
-    for minute in database.minutes.iter().filter(|minute| minute.at >= begin) {
-        late.add(&minute.lateness);
-    }
-    let seconds = (now - begin).as_seconds_f64().max(1.0);
+    totals.for_each(|minute| late.add(&minute.lateness));
     let quantile = |share| late.bound_of(share).map_or("–".to_owned(), duration);
     Latency {
         period,
@@ -89,37 +94,34 @@ fn latency(database: &DatabaseState, now: OffsetDateTime, period: &'static str, 
     }
 }
 
+fn paid_per_second(database: &DatabaseState, now: OffsetDateTime) -> f64 {
+    let (totals, seconds) = recent(database, now, 1);
+    totals.filter_map(|minute| minute.paid).sum::<u64>() as f64 / seconds
+}
+
+/// Returns the totals of the last `minutes` full minutes and of the current one, and the seconds that they cover.
+fn recent(database: &DatabaseState, now: OffsetDateTime, minutes: i64) -> (impl Iterator<Item = &Totals>, f64) {
+    let begin = begin_of_minute(now) - time::Duration::minutes(minutes);
+    (database.minutes.iter().filter(move |minute| minute.at >= begin), (now - begin).as_seconds_f64().max(1.0))
+}
+
 fn begin_of_minute(now: OffsetDateTime) -> OffsetDateTime {
     now - time::Duration::seconds(now.unix_timestamp().rem_euclid(60))
         - time::Duration::nanoseconds(now.nanosecond().into())
-}
-
-/// Returns the data of the chart as four JSON arrays with one element per minute: the minute in seconds since 1970,
-/// then p50, p99 and the maximum in milliseconds. A minute in which nothing was closed has `null` in the last three.
-fn points(database: &DatabaseState, now: OffsetDateTime) -> String {
-    let last = begin_of_minute(now);
-    let minutes: Vec<OffsetDateTime> =
-        (0..=i64::from(MINUTES)).rev().map(|ago| last - time::Duration::minutes(ago)).collect();
-    let row = |value: fn(&Lateness) -> Option<Duration>| -> Vec<Option<f64>> {
-        let point = |minute: &OffsetDateTime| {
-            let late = &database.minutes.iter().find(|other| other.at == *minute)?.lateness;
-            value(late).map(|latency| latency.as_secs_f64() * 1_000.0)
-        };
-        minutes.iter().map(point).collect()
-    };
-    let max = |late: &Lateness| (late.count() > 0).then_some(late.max);
-    let seconds: Vec<i64> = minutes.iter().map(|minute| minute.unix_timestamp()).collect();
-    json!([seconds, row(|late| late.bound_of(0.5)), row(|late| late.bound_of(0.99)), row(max)]).to_string()
 }
 
 fn pending(database: &DatabaseState, l: &Layout) -> Vec<PendingCount> {
     let (t, overview) = (l.t, &database.overview);
     // `held_orders` counts the orders that a worker keeps in memory until they are due.
     let held: i64 = database.running_processes().map(|process| process.heartbeat.held_orders).sum();
-    let row = |name, count, oldest| PendingCount { name, count, oldest };
+    let row = |name, count, oldest| PendingCount { name, count, href: None, oldest };
+    let orders = |name, counted, filter| PendingCount {
+        href: Some(l.link(&format!("/console/orders?show={filter}"))),
+        ..row(name, count(counted, t), None)
+    };
     vec![
-        row(t.due_in_minutes, count(overview.due_in_minutes, t), None),
-        row(t.due_in_an_hour, count(overview.due_in_an_hour, t), None),
+        orders(t.due_in_minutes, overview.due_in_minutes, "due-5m"),
+        orders(t.due_in_an_hour, overview.due_in_an_hour, "due-1h"),
         row(t.timers_due, count(overview.timers_due, t), None),
         row(t.held_orders, number(held), None),
         row(t.outbox_timeouts, count(overview.timeouts.count, t), overview.timeouts.oldest),

@@ -22,10 +22,7 @@ texts! {
     paid: "Paid", "已支付";
     parked: "Parked", "异常消息";
     parked_unit: "messages that need an operator", "条消息待人工处理";
-    per_second: "per second, {}", "每秒，{}";
-    last_minutes: "last minute or two", "最近一两分钟";
-    last_minute: "last minute", "最近一分钟";
-    last_seconds: "last {} seconds", "最近 {} 秒";
+    per_second: "per second, last minute or two", "每秒，最近一两分钟";
     // Notes below a figure.
     outbox_kinds: "{} timeouts, {} event rows", "超时消息 {}，事件行 {}";
     oldest: "oldest: {}", "最早：{}前";
@@ -44,7 +41,6 @@ texts! {
     no_lanes: "RabbitMQ shows no lanes to this process", "RabbitMQ 未向本进程显示延迟队列";
     no_count: "RabbitMQ is still counting", "RabbitMQ 仍在统计";
     no_worker: "No worker reports it", "没有 worker 上报";
-    no_rate: "Available after ten seconds", "十秒后显示";
     no_gateway: "No gateway: the shop records payments", "未配置支付网关：由商城记录支付";
     in_shop: "Orders are in the shop's service", "订单存储在商城服务中";
     in_shop_rows: "other rows: {}", "其他行：{}";
@@ -67,9 +63,6 @@ mod tests {
 
     #[test]
     fn both_languages_have_every_text_with_the_same_values() {
-        for ((name, english), (_, chinese)) in EN.all().into_iter().zip(ZH.all()) {
-            assert_eq!(english.matches("{}").count(), chinese.matches("{}").count(), "{name}");
-            assert!(!english.is_empty() && !chinese.is_ascii(), "{name}: {chinese}");
-        }
+        crate::text::tests::assert_translated(EN.all(), ZH.all());
     }
 }

@@ -1,9 +1,10 @@
-//! Texts of the pages in English and Chinese. `flow.rs` has those of the picture, `advice.rs` those on parked
-//! messages and the audit's rules, and `texts.rs` all others.
+//! Texts of the pages in English and Chinese. `flow.rs` and `curves.rs` have those of the pictures, `advice.rs` those
+//! on parked messages and the audit's rules, and `texts.rs` all others.
 
 mod advice;
 #[macro_use]
 mod texts;
+pub(crate) mod curves;
 pub(crate) mod flow;
 
 pub(crate) use self::advice::{advice, check_rule};
@@ -126,7 +127,12 @@ mod tests {
 
     #[test]
     fn both_languages_have_every_text_with_the_same_values() {
-        for ((name, english), (_, chinese)) in EN.all().into_iter().zip(ZH.all()) {
+        assert_translated(EN.all(), ZH.all());
+    }
+
+    /// Compares the names and texts of both languages.
+    pub(super) fn assert_translated(english: Vec<(&str, &str)>, chinese: Vec<(&str, &str)>) {
+        for ((name, english), (_, chinese)) in english.into_iter().zip(chinese) {
             assert!(!english.is_empty() && !chinese.is_empty(), "{name}");
             assert_eq!(english.matches("{}").count(), chinese.matches("{}").count(), "{name}");
             // Terms such as p50 and TTL are the same in both languages.

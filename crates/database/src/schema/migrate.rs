@@ -22,7 +22,7 @@ const MIGRATION_LOCK: &str = "select pg_advisory_lock(hashtextextended('overdue.
       and n.oid = coalesce((select relnamespace from pg_class where oid = to_regclass('overdue_migrations')), to_regnamespace(quote_ident(current_schema())))), 0)))";
 
 /// Delay before a migration is repeated that found a table locked.
-const LOCKED_RETRY_DELAY: Duration = Duration::from_secs(3);
+pub(super) const LOCKED_RETRY_DELAY: Duration = Duration::from_secs(3);
 
 /// Migrates the schema to the version that this program needs, and returns the resulting version. A schema that already
 /// has this version or a newer one keeps it, and its SQL functions are replaced only if they are outdated.
@@ -31,18 +31,12 @@ const LOCKED_RETRY_DELAY: Duration = Duration::from_secs(3);
 /// the connection should be used only for this, and for other work that must not run twice at a time. It has no
 /// statement timeout afterwards.
 pub async fn migrate(connection: &mut PgConnection) -> Result<i64, SchemaError> {
-    // Indexes of large tables, and the wait for another program, take longer than the statement timeout.
-    sqlx::raw_sql("set statement_timeout = 0; set lock_timeout = 0").execute(&mut *connection).await?;
+    remove_time_limits(connection).await?;
     // During a watch, the trigger `overdue_watch_guard` refuses changes by sessions that have this setting on.
     // Migrations must be able to change rows even then.
     sqlx::raw_sql("set overdue.is_program = off").execute(&mut *connection).await?;
-    // The setting exists since PostgreSQL 17.
-    let unlimited = "select set_config(name, '0', false) from pg_settings where name = 'transaction_timeout'";
-    sqlx::raw_sql(unlimited).execute(&mut *connection).await?;
-    // Some platforms do not support this setting.
-    let _ = sqlx::raw_sql("set client_connection_check_interval = '10s'").execute(&mut *connection).await;
     sqlx::raw_sql(MIGRATION_LOCK).execute(&mut *connection).await?;
-    sqlx::raw_sql(AssertSqlSafe(format!("set lock_timeout = '{LOCK_TIMEOUT_MS}ms'"))).execute(&mut *connection).await?;
+    limit_lock_wait(connection).await?;
     move_migration_table(connection).await?;
     let version = newest_migration(connection).await?;
     if let Some(encoding) = unfit_encoding(connection, version).await? {
@@ -82,6 +76,24 @@ pub async fn migrate(connection: &mut PgConnection) -> Result<i64, SchemaError> 
     Ok(newest_migration(connection).await?)
 }
 
+/// Removes the time limits of a session: indexes of large tables, and the wait for another program, take longer.
+pub(super) async fn remove_time_limits(connection: &mut PgConnection) -> Result<(), sqlx::Error> {
+    sqlx::raw_sql("set statement_timeout = 0; set lock_timeout = 0").execute(&mut *connection).await?;
+    // The setting exists since PostgreSQL 17.
+    let unlimited = "select set_config(name, '0', false) from pg_settings where name = 'transaction_timeout'";
+    sqlx::raw_sql(unlimited).execute(&mut *connection).await?;
+    // Some platforms do not support this setting.
+    let _ = sqlx::raw_sql("set client_connection_check_interval = '10s'").execute(&mut *connection).await;
+    Ok(())
+}
+
+pub(super) async fn limit_lock_wait(connection: &mut PgConnection) -> Result<(), sqlx::Error> {
+    sqlx::raw_sql(AssertSqlSafe(format!("set lock_timeout = '{LOCK_TIMEOUT_MS}ms'")))
+        .execute(connection)
+        .await
+        .map(drop)
+}
+
 /// Applies the missing migrations up to this one.
 ///
 /// `alter table` waits until the table is unused, and all later statements on the table wait behind it. A migration
@@ -103,7 +115,7 @@ fn reason(error: &sqlx::Error) -> String {
     error.as_database_error().map_or_else(|| error.to_string(), |error| error.message().to_owned())
 }
 
-fn is_locked(error: &sqlx::Error) -> bool {
+pub(super) fn is_locked(error: &sqlx::Error) -> bool {
     // The codes are `lock_not_available` and `deadlock_detected`.
     matches!(error.as_database_error().and_then(|refusal| refusal.code()).as_deref(), Some("55P03" | "40P01"))
 }

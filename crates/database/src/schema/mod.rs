@@ -1,6 +1,6 @@
 //! Schema of the database. [`migrate()`] applies the numbered files of `migrations/` once each (`migrations`), and then
 //! the SQL functions if their files have changed (`functions`). [`check()`] decides whether this program can use the
-//! result.
+//! result. [`build_list_index`] adds an index that is too slow for a migration.
 
 /// Pairs the names of files in a folder of the repository with their texts. The macro of sqlx for that would cost half
 /// a minute of compile time.
@@ -13,11 +13,13 @@ macro_rules! sql_files {
 mod check;
 mod error;
 mod functions;
+mod list_index;
 mod migrate;
 mod migrations;
 
 pub use self::check::check;
 pub use self::error::SchemaError;
+pub use self::list_index::build_list_index;
 pub use self::migrate::migrate;
 
 /// Returns the names of the SQL files in a folder of the repository, in order.

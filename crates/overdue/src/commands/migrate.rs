@@ -16,14 +16,18 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
-    // `database::migrate` takes a lock that lasts until `connection` is dropped at the end of this function, so no
-    // other process migrates or grants rights meanwhile.
+    // `database::migrate` takes a lock that lasts until `connection` is discarded, so no other process migrates or
+    // grants rights meanwhile.
     let mut connection = servers::database(&args.database).await?;
     let version = database::migrate(&mut connection).await?;
     print(format_args!("the schema is up to date: version {version}"));
     if args.roles {
         store::grant_roles(&servers::single_client(&args.database)?).await?;
         print("the rights of the roles are granted");
+    }
+    connection.discard();
+    if database::build_list_index(&mut *servers::database(&args.database).await?).await? {
+        print("the index of ended orders is built");
     }
     Ok(())
 }

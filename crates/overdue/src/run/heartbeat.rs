@@ -1,7 +1,9 @@
 //! The heartbeat of a process: every five seconds it stores its counters and circuit breakers in the database, for the
 //! console and `overdue doctor`. It also reads which open circuit breakers operators want to be probed now.
+//! Once a minute it counts the backlogs for the curves of the console.
 
 use std::collections::HashMap;
+use std::time::Instant;
 
 use database::Client;
 use store::{CircuitTarget, HEARTBEAT_EVERY, Heartbeat, Lateness, ProbeRequest, Processes};
@@ -25,6 +27,7 @@ pub(super) struct HeartbeatSource {
 
 /// Stores the heartbeats of one process.
 pub(super) struct HeartbeatWriter {
+    client: Client,
     processes: Processes,
     source: HeartbeatSource,
     id: String,
@@ -35,12 +38,15 @@ pub(super) struct HeartbeatWriter {
     warnings: Throttle,
     /// True once the database has a row for this process.
     is_stored: bool,
+    /// Start of the next minute whose backlogs are to be counted.
+    next_count: Instant,
 }
 
 impl HeartbeatWriter {
     pub(super) fn new(client: Client, source: HeartbeatSource) -> Self {
         Self {
-            processes: Processes::new(client),
+            processes: Processes::new(client.clone()),
+            client,
             source,
             id: Uuid::now_v7().to_string(),
             host: whoami::hostname().unwrap_or_else(|_| "unknown".to_owned()),
@@ -48,14 +54,18 @@ impl HeartbeatWriter {
             probed: HashMap::new(),
             warnings: Throttle::default(),
             is_stored: false,
+            next_count: Instant::now(),
         }
     }
 
     /// Stores heartbeats until `stop`, and then removes the row of the process, so that it is not reported as missing.
     pub(super) async fn run(mut self, stop: CancellationToken) {
-        self.store().await;
-        while stop.run_until_cancelled(tokio::time::sleep(HEARTBEAT_EVERY)).await.is_some() {
+        loop {
             self.store().await;
+            let pause = async { tokio::join!(self.count_backlogs(), tokio::time::sleep(HEARTBEAT_EVERY)) };
+            if stop.run_until_cancelled(pause).await.is_none() {
+                break;
+            }
         }
         // A last heartbeat stores the work that was done since the previous one.
         self.store().await;
@@ -82,6 +92,17 @@ impl HeartbeatWriter {
         }
     }
 
+    async fn count_backlogs(&mut self) {
+        if Instant::now() < self.next_count {
+            return;
+        }
+        match store::count_backlogs(&self.client).await {
+            Ok(rest_of_minute) => self.next_count = Instant::now() + rest_of_minute,
+            // The next heartbeat tries again, and reports an outage. Without the count, a curve has a gap.
+            Err(error) => tracing::debug!(%error, "cannot count the backlogs"),
+        }
+    }
+
     fn heartbeat(&self, lateness: Lateness) -> Heartbeat {
         let HeartbeatSource { roles, metrics, gateways, endpoints } = &self.source;
         let worker = metrics.worker.as_ref();
@@ -100,6 +121,7 @@ impl HeartbeatWriter {
             counters: counters.into_iter().map(|(name, count)| (name.to_owned(), count)).collect(),
             circuits: gateways.circuits().into_iter().chain(endpoints.circuits()).collect(),
             lateness,
+            paid: metrics.paid(),
             fired: worker.map_or(0, |worker| worker.timers(OutcomeKind::Fired)),
             rescued: worker.map_or(0, |worker| worker.rescued.get() + worker.timers_rescued.get()),
         }

@@ -60,6 +60,15 @@ impl RoleMetrics {
         counters
     }
 
+    /// Returns the paid orders that this process counts for the console. A relay counts their events, because these
+    /// also cover payments that the API, a command or the shop has recorded. A watch publishes no events, so its
+    /// workers count the payments that they would record.
+    pub(super) fn paid(&self) -> u64 {
+        let found = |worker: &WorkerMetrics| worker.orders(OutcomeKind::Paid) + worker.paid_by_notification.get();
+        let watched = self.worker.as_ref().filter(|_| self.is_watching).map_or(0, found);
+        watched + self.relay.as_ref().map_or(0, |relay| relay.paid_events.get())
+    }
+
     /// Returns one line for the log about all that relay and worker have done since the start.
     pub(super) fn summary(&self) -> String {
         let watching = self.is_watching.then(|| "only watching, so no order was changed".to_owned());

@@ -7,6 +7,7 @@
 mod answers;
 mod call_fault;
 mod contract;
+mod order_list;
 mod pause;
 mod requests;
 mod shop_service;

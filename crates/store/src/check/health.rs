@@ -9,8 +9,9 @@ use crate::StoreError;
 
 /// Indexes that frequent statements need, with the consequence if one is missing. A shop's own tables need indexes on
 /// the same columns.
-const INDEXES: [(&str, &str); 20] = [
+const INDEXES: [(&str, &str); 21] = [
     ("orders_pending_by_deadline", "the sweep and the metrics read all orders"),
+    ("orders_ended_by_deadline", "the console lists no ended orders of a large table"),
     ("outbox_timeouts", "the timeouts of new orders wait behind events"),
     ("outbox_events", "queries for events also scan all timeouts"),
     ("outbox_refused", "queries for refused events scan all other events"),

@@ -37,5 +37,5 @@ pub use self::last_checks::{CheckRow, Checks};
 pub use self::processes::process_findings;
 pub use self::rights::{grant_roles, remote_order_findings};
 pub use self::setup::setup_findings;
-pub use self::slow_lookups::slow_lookups;
+pub use self::slow_lookups::{list_index_advice, slow_lookups};
 pub use self::views::view_findings;

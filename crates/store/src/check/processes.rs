@@ -92,6 +92,7 @@ pub(crate) mod tests {
             counters: BTreeMap::new(),
             circuits: Vec::new(),
             lateness: Lateness::default(),
+            paid: 0,
             fired: 0,
             rescued: 0,
         };

@@ -57,30 +57,53 @@ pub async fn slow_lookups(client: &Client) -> Result<Vec<Finding>, StoreError> {
         }
     }
     if let Some(scan) = largest_scan(client, OVERDUE).await? {
-        // The index must be on the table behind the view. The plan of a query that only selects the three columns shows
-        // the expression behind each of them.
-        let columns = format!("select {} from orders", OVERDUE_COLUMNS.join(", "));
-        let whole = largest_scan(client, &columns).await?.filter(|whole| whole.output.len() == OVERDUE_COLUMNS.len());
+        let whole = scan_behind_orders(client).await?;
         let expressions = whole.map_or_else(|| OVERDUE_COLUMNS.map(str::to_owned).to_vec(), |whole| whole.output);
         slow.push(scan.finding(client, "orders.payment_deadline".to_owned(), &expressions).await?);
     }
     Ok(slow)
 }
 
+/// Returns what to do if [`OrderList::lacks_index`](crate::OrderList::lacks_index) is true.
+pub async fn list_index_advice(client: &Client) -> Result<String, StoreError> {
+    let is_ours =
+        "select relkind in ('r', 'p') and relowner = (select relowner from pg_class where oid = 'outbox'::regclass)
+                   from pg_class where oid = 'orders'::regclass";
+    if client.query_value(is_ours, &[]).await? {
+        return Ok("run `overdue migrate`, which builds the index without blocking writes".to_owned());
+    }
+    Ok(match scan_behind_orders(client).await? {
+        Some(scan) => scan.advice(client, &scan.output).await?,
+        None => "create an index on the status, deadline and ID of your orders, as in docs/own-tables.md".to_owned(),
+    })
+}
+
+/// Returns the table behind the view `orders`, with the expressions behind [`OVERDUE_COLUMNS`] as its output. The plan
+/// of a query that selects only these columns shows them.
+async fn scan_behind_orders(client: &Client) -> Result<Option<Scan>, StoreError> {
+    let columns = format!("select {} from orders", OVERDUE_COLUMNS.join(", "));
+    Ok(largest_scan(client, &columns).await?.filter(|scan| scan.output.len() == OVERDUE_COLUMNS.len()))
+}
+
 impl Scan {
     async fn finding(self, client: &Client, column: String, expressions: &[String]) -> Result<Finding, StoreError> {
+        let rows = self.rows.map_or_else(String::new, |rows| format!(", about {rows} rows"));
+        let problem = format!("is queried without an index: each query reads all of {}{rows}", self.table);
+        Ok(Finding::new(column, problem, self.advice(client, expressions).await?))
+    }
+
+    /// Returns how to create an index on these expressions.
+    async fn advice(&self, client: &Client, expressions: &[String]) -> Result<String, StoreError> {
         let expressions: Vec<String> = expressions.iter().map(|expression| format!("({expression})")).collect();
-        let (table, expressions) = (self.table, expressions.join(", "));
-        let advice = match can_be_indexed(client, &table, &expressions).await? {
+        let (table, expressions) = (&self.table, expressions.join(", "));
+        Ok(match can_be_indexed(client, table, &expressions).await? {
             true => format!("run `create index concurrently on {table} ({expressions})`"),
             false => format!(
                 "PostgreSQL cannot create an index on `{expressions}`, because the expression depends on settings of the session. Change the view, then repeat this check: \
                  a time with `pay_until at time zone 'UTC'`, or `(created_at at time zone 'UTC' + interval '30 minutes') at time zone 'UTC'`; a text with \
                  `||`, `lpad` and `::text` in place of `concat`, `format` and `to_char`"
             ),
-        };
-        let rows = self.rows.map_or_else(String::new, |rows| format!(", about {rows} rows"));
-        Ok(Finding::new(column, format!("is queried without an index: each query reads all of {table}{rows}"), advice))
+        })
     }
 }
 

@@ -3,6 +3,8 @@
 
 use std::time::Duration;
 
+use crate::sql::unsigned;
+
 /// Histogram of the lateness of closes.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Lateness {
@@ -19,6 +21,11 @@ pub const LATENESS_BOUNDS_S: [f64; 14] =
     [0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 15.0, 60.0, 300.0, 1800.0, 7200.0];
 
 impl Lateness {
+    /// Converts the columns `late` and `late_max_ms`.
+    pub(crate) fn from_columns(counts: Vec<i64>, max_ms: i64) -> Self {
+        Self { counts: counts.into_iter().map(unsigned).collect(), max: Duration::from_millis(unsigned(max_ms)) }
+    }
+
     /// Returns the number of closes.
     #[must_use]
     pub fn count(&self) -> u64 {

@@ -1,5 +1,6 @@
 //! Data for the console and the metrics: running processes (`processes`), the state of all orders, timers and refunds
-//! (`overview`), steps of single orders (`step_log`), and actions of operators. No order depends on it.
+//! (`overview`), work per minute (`totals`), steps of single orders (`step_log`), and actions of operators. No order
+//! depends on it.
 
 mod circuit_state;
 mod lateness;
@@ -7,12 +8,12 @@ mod operator_actions;
 mod overview;
 mod processes;
 mod step_log;
+mod totals;
 
 pub use self::circuit_state::{CircuitState, CircuitTarget};
 pub use self::lateness::{LATENESS_BOUNDS_S, Lateness};
 pub use self::operator_actions::{ACTION_DEAD_AFTER, ActionEnd, ActionRow, ActionStart, NewAction, OperatorActions};
 pub use self::overview::{COUNT_MAX, Count, Overview, Waiting, overview, waiting_in_outbox};
-pub use self::processes::{
-    HEARTBEAT_EVERY, Heartbeat, MinuteTotals, ProbeRequest, ProcessRow, Processes, SILENT_AFTER,
-};
+pub use self::processes::{HEARTBEAT_EVERY, Heartbeat, ProbeRequest, ProcessRow, Processes, SILENT_AFTER};
 pub use self::step_log::{OrderStep, OrderStepRow, StepLog, StepLogWriter, delete_old_steps, order_steps};
+pub use self::totals::{TOTALS_RETENTION, Totals, count_backlogs, totals};

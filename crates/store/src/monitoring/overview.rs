@@ -3,15 +3,15 @@
 use database::Client;
 use time::OffsetDateTime;
 
-use crate::sql::bigint;
+use crate::sql::{bigint, unsigned};
 use crate::{StoreError, has_sweep_leader};
 
-/// Count with a maximum.
+/// Count with a maximum, such as [`COUNT_MAX`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Count {
-    /// Counted number, at most [`COUNT_MAX`].
+    /// Counted number, at most the maximum.
     pub number: u64,
-    /// True if there are more than [`COUNT_MAX`].
+    /// True if there are more than the maximum.
     pub is_more: bool,
 }
 
@@ -55,9 +55,9 @@ pub struct Overview {
 pub const COUNT_MAX: u64 = 10_000;
 
 impl Count {
-    fn of(counted: i64) -> Self {
-        let counted = u64::try_from(counted).unwrap_or_default();
-        Self { number: counted.min(COUNT_MAX), is_more: counted > COUNT_MAX }
+    /// Converts the result of a statement that stops counting just above `max`.
+    pub(crate) fn up_to(max: u64, counted: i64) -> Self {
+        Self { number: unsigned(counted).min(max), is_more: unsigned(counted) > max }
     }
 }
 
@@ -66,7 +66,7 @@ pub async fn overview(client: &Client) -> Result<Overview, StoreError> {
     let bound = bigint(COUNT_MAX + 1);
     let row = client.query_one(include_str!("overview.sql"), &[&bound]).await?;
     let count = |name: &str| -> Result<Count, StoreError> {
-        Ok(Count::of(row.try_get::<_, i64>(format!("{name}_count").as_str())?))
+        Ok(Count::up_to(COUNT_MAX, row.try_get::<_, i64>(format!("{name}_count").as_str())?))
     };
     let waiting = |name: &str| -> Result<Waiting, StoreError> {
         Ok(Waiting { count: count(name)?, oldest: row.try_get(format!("{name}_oldest").as_str())? })

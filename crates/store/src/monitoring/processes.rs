@@ -10,8 +10,8 @@ use time::OffsetDateTime;
 use tokio_postgres::Row;
 use tokio_postgres::types::ToSql;
 
-use crate::sql::{bigint, seconds};
-use crate::{CircuitState, CircuitTarget, Lateness, StoreError};
+use crate::sql::{bigint, seconds, unsigned};
+use crate::{CircuitState, CircuitTarget, Lateness, StoreError, TOTALS_RETENTION};
 
 /// Processes that use a database.
 #[derive(Clone)]
@@ -48,6 +48,8 @@ pub struct Heartbeat {
     pub circuits: Vec<CircuitState>,
     /// Lateness of the closes since the start, with the greatest since the last heartbeat.
     pub lateness: Lateness,
+    /// Number of paid orders that the process has counted since the start.
+    pub paid: u64,
     /// Number of timers fired since the start.
     pub fired: u64,
     /// Number of orders and timers that the sweep has settled since the start.
@@ -78,17 +80,6 @@ pub struct ProbeRequest {
     pub requested_at: OffsetDateTime,
 }
 
-/// Work of all processes in a minute.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct MinuteTotals {
-    /// Start of the minute.
-    pub at: OffsetDateTime,
-    /// Lateness of the closes.
-    pub lateness: Lateness,
-    /// Number of fired timers.
-    pub fired: u64,
-}
-
 /// Interval between the heartbeats of a process.
 pub const HEARTBEAT_EVERY: Duration = Duration::from_secs(5);
 
@@ -98,11 +89,11 @@ pub const SILENT_AFTER: Duration = Duration::from_secs(15);
 /// Retention of the row of a process that has died.
 const RETENTION: &str = "1 hour";
 
-/// Retention of the totals per minute.
+/// Retention of the totals per minute and process.
 const MINUTES_RETENTION: &str = "25 hours";
 
 const COLUMNS: &str = "id::text as id, host, pid, version, roles, started_at, seen_at, sweep_leader, held_orders,
-    counters::text as counters, circuits::text as circuits, late, fired, rescued,
+    counters::text as counters, circuits::text as circuits, late, paid, fired, rescued,
     extract(epoch from clock_timestamp() - seen_at)::float8 as silent_s, extract(epoch from clock_timestamp() - started_at)::float8 as up_s";
 
 impl Processes {
@@ -124,8 +115,8 @@ impl Processes {
         let circuits = serde_json::json!(circuits).to_string();
         let late: Vec<i64> = beat.lateness.counts.iter().copied().map(bigint).collect();
         let (pid, max_ms) = (i64::from(beat.pid), bigint(beat.lateness.max.as_millis()));
-        let (fired, rescued) = (bigint(beat.fired), bigint(beat.rescued));
-        let values: [&(dyn ToSql + Sync); 15] = [
+        let (paid, fired, rescued) = (bigint(beat.paid), bigint(beat.fired), bigint(beat.rescued));
+        let values: [&(dyn ToSql + Sync); 16] = [
             &beat.id,
             &beat.host,
             &pid,
@@ -141,6 +132,7 @@ impl Processes {
             &fired,
             &rescued,
             &beat.is_first,
+            &paid,
         ];
         let rows = self.client.query(include_str!("record_heartbeat.sql"), &values).await?;
         rows.iter().filter_map(|row| probe(row).transpose()).collect()
@@ -167,31 +159,6 @@ impl Processes {
         rows.iter().map(process).collect()
     }
 
-    /// Returns the totals of the last `minutes` minutes and the current one, the oldest first, starting at `since` if
-    /// that is later. Minutes without work are left out. The totals of past minutes do not change.
-    pub async fn minutes(&self, minutes: u32, since: Option<OffsetDateTime>) -> Result<Vec<MinuteTotals>, StoreError> {
-        let minutes = f64::from(minutes);
-        let since = since.unwrap_or(OffsetDateTime::UNIX_EPOCH);
-        let each = "select minute, late, late_max_ms, fired from process_minutes
-                    where minute >= greatest(date_trunc('minute', clock_timestamp()) - $1 * interval '1 minute', $2) order by minute";
-        let rows = self.client.query(each, &[&minutes, &since]).await?;
-        let mut found: Vec<MinuteTotals> = Vec::new();
-        for row in &rows {
-            let at: OffsetDateTime = row.try_get("minute")?;
-            let lateness = lateness(row.try_get("late")?, row.try_get("late_max_ms")?);
-            let fired = unsigned(row.try_get("fired")?);
-            // The table has a row per minute and process, so the rows of the same minute are added up.
-            match found.last_mut().filter(|minute| minute.at == at) {
-                Some(minute) => {
-                    minute.lateness.add(&lateness);
-                    minute.fired += fired;
-                }
-                None => found.push(MinuteTotals { at, lateness, fired }),
-            }
-        }
-        Ok(found)
-    }
-
     /// Returns the number of orders and timers that the sweep settled in each hour of the last day, the newest first.
     /// Hours without any are left out.
     pub async fn rescued_by_hour(&self) -> Result<Vec<(OffsetDateTime, u64)>, StoreError> {
@@ -215,7 +182,9 @@ impl Processes {
         let tidied = self.client.within(async |client| {
             let delete = format!(
                 "delete from processes where seen_at < statement_timestamp() - interval '{RETENTION}';
-                 delete from process_minutes where minute < statement_timestamp() - interval '{MINUTES_RETENTION}'"
+                 delete from process_minutes where minute < statement_timestamp() - interval '{MINUTES_RETENTION}';
+                 delete from minute_totals where minute < statement_timestamp() - interval '{} s'",
+                TOTALS_RETENTION.as_secs()
             );
             client.batch_execute(&delete).await
         });
@@ -247,7 +216,8 @@ fn process(row: &Row) -> Result<ProcessRow, StoreError> {
         // A newer version may write another format.
         counters: serde_json::from_str(row.try_get("counters")?).unwrap_or_default(),
         circuits: serde_json::from_str(row.try_get("circuits")?).unwrap_or_default(),
-        lateness: lateness(row.try_get("late")?, 0),
+        lateness: Lateness::from_columns(row.try_get("late")?, 0),
+        paid: unsigned(row.try_get("paid")?),
         fired: unsigned(row.try_get("fired")?),
         rescued: unsigned(row.try_get("rescued")?),
     };
@@ -271,13 +241,4 @@ impl ProcessRow {
     pub fn serves(&self, role: &str) -> bool {
         !self.is_silent() && self.heartbeat.roles.iter().any(|other| other == role)
     }
-}
-
-fn lateness(counts: Vec<i64>, max_ms: i64) -> Lateness {
-    let counts = counts.into_iter().map(unsigned).collect();
-    Lateness { counts, max: Duration::from_millis(unsigned(max_ms)) }
-}
-
-fn unsigned(number: i64) -> u64 {
-    u64::try_from(number).unwrap_or_default()
 }

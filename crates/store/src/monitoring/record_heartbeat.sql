@@ -1,5 +1,6 @@
--- Stores a process's heartbeat, and adds what is new since the heartbeat before to the totals of this minute. A
--- heartbeat that arrives twice counts once. Returns the probes that operators have requested in the last minute.
+-- Stores a process's heartbeat, and adds what is new since the heartbeat before to the totals of this minute: those of the
+-- process, and those of all processes. A heartbeat that arrives twice counts once. Returns the probes that operators have requested in the
+-- last minute.
 --
 -- $1: ID.
 -- $2: host.
@@ -16,24 +17,28 @@
 -- $13: fired timers.
 -- $14: orders and timers settled by the sweep.
 -- $15: true for the first heartbeat.
+-- $16: paid orders.
 with before as (
-    select late, fired, rescued from processes where id = $1::text::uuid
+    select late, paid, fired, rescued from processes where id = $1::text::uuid
 ),
 heartbeat as (
-    insert into processes (id, host, pid, version, roles, started_at, sweep_leader, held_orders, counters, circuits, late, fired, rescued)
-    values ($1::text::uuid, $2, $3, $4, $5, $6, $7, $8, $9::text::jsonb, $10::text::jsonb, $11, $13, $14)
+    insert into processes (id, host, pid, version, roles, started_at, sweep_leader, held_orders, counters, circuits, late, fired, rescued,
+                           paid)
+    values ($1::text::uuid, $2, $3, $4, $5, $6, $7, $8, $9::text::jsonb, $10::text::jsonb, $11, $13, $14, $16)
     on conflict (id) do update
     set seen_at = clock_timestamp(), roles = excluded.roles, sweep_leader = excluded.sweep_leader, held_orders = excluded.held_orders,
-        counters = excluded.counters, circuits = excluded.circuits, late = excluded.late, fired = excluded.fired, rescued = excluded.rescued
+        counters = excluded.counters, circuits = excluded.circuits, late = excluded.late, fired = excluded.fired, rescued = excluded.rescued,
+        paid = excluded.paid
 ),
--- $11, $13 and $14 count since the start of the process, so the stored values are subtracted. Without a stored row, a first heartbeat
+-- $11, $13, $14 and $16 count since the start of the process, so the stored values are subtracted. Without a stored row, a first heartbeat
 -- counts in full, and a later one adds nothing, because its earlier work is already in the totals.
 increase as (
     select array(
                select n - coalesce(before.late[place], case when $15::boolean then 0 else n end) from unnest($11::bigint[]) with ordinality total (n, place) order by place
            ) as late,
            $13::bigint - coalesce(before.fired, case when $15::boolean then 0 else $13::bigint end) as fired,
-           $14::bigint - coalesce(before.rescued, case when $15::boolean then 0 else $14::bigint end) as rescued
+           $14::bigint - coalesce(before.rescued, case when $15::boolean then 0 else $14::bigint end) as rescued,
+           $16::bigint - coalesce(before.paid, case when $15::boolean then 0 else $16::bigint end) as paid
     from (select) one left join before on true
 ),
 minute as (
@@ -47,5 +52,16 @@ minute as (
         ),
         late_max_ms = greatest(m.late_max_ms, excluded.late_max_ms),
         fired = m.fired + excluded.fired, rescued = m.rescued + excluded.rescued
+),
+totals as (
+    insert into minute_totals as t (minute, late, late_max_ms, paid)
+    select date_trunc('minute', clock_timestamp()), late, $12, paid
+    from increase
+    where paid > 0 or 0 < any (late)
+    on conflict (minute) do update
+    set late = array(
+            select coalesce(a, 0) + coalesce(b, 0) from unnest(t.late, excluded.late) with ordinality both_of (a, b, place) order by place
+        ),
+        late_max_ms = greatest(t.late_max_ms, excluded.late_max_ms), paid = coalesce(t.paid, 0) + excluded.paid
 )
 select kind, name, requested_at from probes where requested_at > clock_timestamp() - interval '1 minute'

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use database::Client;
+use database::{Client, ClientWrapper};
 use governor::{DefaultDirectRateLimiter, Quota, RateLimiter};
 use postgres_from_row::FromRow;
 use time::OffsetDateTime;
@@ -136,10 +136,12 @@ impl StepLog {
         Some(StepLogWriter { client, receiver, log: self.clone() })
     }
 
-    /// Records a step of each of these orders or timers.
+    /// Records a step of each of these orders or timers. A step that has effects, such as a published message, happens
+    /// `at` its start, so that it precedes them in the history.
     pub fn record<'a>(
         &self,
         step: OrderStep,
+        at: Instant,
         actor: &str,
         subjects: impl ExactSizeIterator<Item = &'a str>,
         detail: &str,
@@ -151,7 +153,6 @@ impl StepLog {
             self.leave_out(u64::from(count.get()));
             return;
         }
-        let at = Instant::now();
         // Details may come from other programs. PostgreSQL accepts no zero character in a text.
         let detail: String = detail.chars().filter(|c| *c != '\0').take(DETAIL_CHARACTERS_MAX).collect();
         for subject in subjects {
@@ -212,17 +213,28 @@ impl StepLogWriter {
         let (subjects, names) = (texts(|step| &step.subject), texts(|step| step.step.as_str()));
         let (actors, details) = (texts(|step| &step.actor), texts(|step| &step.detail));
         let written = self.client.within(async |client| {
-            // now() is the time at which the statement arrived, even if it then waits for a lock.
+            let (server_time, own_time) = read_clocks(client).await?;
+            let times: Vec<OffsetDateTime> = steps.iter().map(|step| server_time - (own_time - step.at)).collect();
             let insert = "insert into order_trail (subject, step, actor, detail, at)
-                          select subject, step, actor, detail, now() - age * interval '1 second'
-                          from unnest($1::text[], $2::text[], $3::text[], $4::text[], $5::float8[]) as s (subject, step, actor, detail, age)";
+                          select * from unnest($1::text[], $2::text[], $3::text[], $4::text[], $5::timestamptz[])";
             let insert = client.prepare_cached(insert).await?;
-            // Ages are measured here, so that waiting for a connection does not shift the time of a step.
-            let ages: Vec<f64> = steps.iter().map(|step| step.at.elapsed().as_secs_f64()).collect();
-            client.execute(&insert, &[&subjects, &names, &actors, &details, &ages]).await
+            client.execute(&insert, &[&subjects, &names, &actors, &details, &times]).await
         });
         Ok(written.await.map(drop)?)
     }
+}
+
+/// Returns the database's time with the same moment on this machine. A reading is late by the time that its query took
+/// to arrive, and on a busy machine that could put a step behind the close that it has caused. Of three readings, the
+/// least late one therefore counts.
+async fn read_clocks(client: &ClientWrapper) -> Result<(OffsetDateTime, Instant), tokio_postgres::Error> {
+    let query = client.prepare_cached("select statement_timestamp()").await?;
+    let start = Instant::now();
+    let time_at_start = async || {
+        let sent_after = start.elapsed();
+        Ok(client.query_one(&query, &[]).await?.try_get::<_, OffsetDateTime>(0)? - sent_after)
+    };
+    Ok((time_at_start().await?.min(time_at_start().await?).min(time_at_start().await?), start))
 }
 
 /// Returns the last `count_max` steps of an order or timer, the oldest first.
@@ -256,7 +268,7 @@ mod tests {
 
     fn record(log: &StepLog, step: OrderStep, count: usize) {
         let subjects = vec!["A-1"; count];
-        log.record(step, "worker", subjects.into_iter(), "by the lane 30m");
+        log.record(step, Instant::now(), "worker", subjects.into_iter(), "by the lane 30m");
     }
 
     #[test]

@@ -1,11 +1,12 @@
 //! Orders: the interface [`OrderStore`], its implementation in PostgreSQL (`postgres`), and what surrounds them, such as
 //! the registered location of the orders, the check of a shop's own tables, repairs of stock, the deletion of old
-//! orders, and the lock by which one process leads the sweep.
+//! orders, the console's lists, and the lock by which one process leads the sweep.
 //!
 //! Begin with `order_store.rs`, then read `postgres/mod.rs`.
 
 mod column_types;
 mod held_orders;
+mod list;
 mod load_apart;
 mod order_location;
 mod order_store;
@@ -16,6 +17,7 @@ mod sweep_lock;
 
 pub use self::column_types::unfit_columns;
 pub use self::held_orders::{close_held_orders, close_held_shop_orders, held_at_switch};
+pub use self::list::{ListRequest, ListedOrder, OrderFilter, OrderList, PARKED_ORDERS_MAX, list_orders};
 pub use self::load_apart::load_apart;
 pub use self::order_location::{
     LocationConflict, LocationReset, OrderLocation, order_location_conflict, register_order_location,

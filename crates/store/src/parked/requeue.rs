@@ -61,8 +61,8 @@ impl ParkedTable {
             let rows = rows.iter().map(parked_row).collect::<Result<Vec<_>, _>>()?;
             let seen = rows.len() as u64;
             let published = publish(rows).await;
-            let mark =
-                "update parked set state = 'requeued', changed_at = clock_timestamp(), changed_by = $2, note = null
+            // The time is that of the transaction's start, because a worker may have received the messages by now.
+            let mark = "update parked set state = 'requeued', changed_at = greatest(now(), last_at), changed_by = $2, note = null
                         where id = any($1)";
             transaction.execute(mark, &[&published, &by]).await?;
             Ok(Some(RequeuedBatch { seen, last }))

@@ -8,4 +8,4 @@ mod values;
 pub(crate) use self::database_clock::{DatabaseClock, agreeing_array};
 pub(crate) use self::error::Failure;
 pub use self::error::StoreError;
-pub(crate) use self::values::{Columns, arguments, bigint, order_ids, seconds};
+pub(crate) use self::values::{Columns, arguments, bigint, order_ids, seconds, unsigned};

@@ -140,7 +140,12 @@ impl GatewayClient {
 
     /// Logs a step of an order, with the gateway's answer.
     pub(crate) fn log_step(&self, step: OrderStep, order: &OrderId, answer: &str) {
-        self.step_log.record(step, &self.name, std::iter::once(order.as_str()), answer);
+        self.log_step_at(step, Instant::now(), order, answer);
+    }
+
+    /// As `log_step`, for a step that began earlier.
+    pub(crate) fn log_step_at(&self, step: OrderStep, at: Instant, order: &OrderId, answer: &str) {
+        self.step_log.record(step, at, &self.name, std::iter::once(order.as_str()), answer);
     }
 
     /// Returns the time until trades may be queried again. `None` means that they can be queried now.

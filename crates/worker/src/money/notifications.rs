@@ -4,7 +4,7 @@
 //! the payment. After an error, the gateway sends the notification again.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use http::HeaderMap;
 use order::{
@@ -147,10 +147,11 @@ impl Notifications {
         notified: &NotifiedTrade,
     ) -> Result<NotificationOutcome, NotificationError> {
         let (gateway, NotifiedTrade { trade_no, trade, .. }) = (&client.name, notified);
+        let arrived = Instant::now();
         let outcome = self.credit_trade(client, notified).await?;
         if let NotificationOutcome::Credited(id, _) | NotificationOutcome::Mismatch(id, _) = &outcome {
             let (trade, outcome) = (describe_trade(trade), outcome.describe());
-            client.log_step(OrderStep::Notified, id, &format!("trade {trade_no}: {trade}; {outcome}"));
+            client.log_step_at(OrderStep::Notified, arrived, id, &format!("trade {trade_no}: {trade}; {outcome}"));
         }
         let (id, problem) = match &outcome {
             NotificationOutcome::UnknownOrder => (None, "the order that it pays does not exist"),

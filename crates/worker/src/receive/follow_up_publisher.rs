@@ -2,7 +2,7 @@
 //! or an operator. `follow_ups` composes them; this file chooses their lanes and publishes them.
 
 use std::collections::HashMap;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use broker::{OutgoingMessage, Publisher};
 use order::{Attempts, Deadline, Hop, Lanes, Shard, TimeoutId, TimeoutKind};
@@ -52,7 +52,7 @@ impl FollowUpPublisher {
         let mut jitter = Jitter { from: time.now(), varied: HashMap::new() };
         let mut unconfirmed: Vec<(&FollowUp<'_>, OffsetDateTime)> =
             follow_ups.iter().map(|follow_up| (follow_up, jitter.not_before(follow_up))).collect();
-        let mut delays = Policy::RECONNECT.delays();
+        let (mut delays, begun) = (Policy::RECONNECT.delays(), Instant::now());
         loop {
             let now = time.now();
             let message = |(follow_up, not_before): &(&FollowUp<'_>, OffsetDateTime)| {
@@ -63,15 +63,15 @@ impl FollowUpPublisher {
             context.retry_until.pause(&mut delays, failure, &error).await?;
         }
         for follow_up in follow_ups {
-            self.record(follow_up);
+            self.record(follow_up, begun);
         }
         Ok(())
     }
 
     /// Records in the step log, which operators read per order, where these orders have gone.
-    fn record(&self, follow_up: &FollowUp<'_>) {
+    fn record(&self, follow_up: &FollowUp<'_>, at: Instant) {
         let record = |orders: &[&TimeoutId], detail: &str| {
-            self.step_log.record(OrderStep::Forwarded, "worker", orders.iter().map(|id| id.as_str()), detail);
+            self.step_log.record(OrderStep::Forwarded, at, "worker", orders.iter().map(|id| id.as_str()), detail);
         };
         match follow_up {
             FollowUp::Wait(orders) => {

@@ -1,3 +1,5 @@
+use std::time::Instant;
+
 use broker::TimeoutMessage;
 use order::TimeoutId;
 use store::{OrderStep, StepLog};
@@ -50,6 +52,7 @@ impl ReceiptLog {
         if message.earlier_deliveries() > 0 {
             detail += &format!(", delivered {} times before", message.earlier_deliveries());
         }
-        self.step_log.record(OrderStep::Received, "worker", content.ids.iter().map(TimeoutId::as_str), &detail);
+        let ids = content.ids.iter().map(TimeoutId::as_str);
+        self.step_log.record(OrderStep::Received, Instant::now(), "worker", ids, &detail);
     }
 }

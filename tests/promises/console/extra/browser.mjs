@@ -53,6 +53,7 @@ const scenarios = {
       for (const path of pages) {
         const name = `${path} ${colorScheme} ${width}`;
         await page.goto(base + path);
+        await page.evaluate(() => document.querySelectorAll("details").forEach((details) => (details.open = true)));
         const wide = await page.evaluate(() => document.documentElement.scrollWidth);
         const kept = await page.evaluate(() => window.kept);
         await page.evaluate(axe.source);
@@ -72,6 +73,8 @@ const scenarios = {
     const page = await context.newPage();
     await page.goto(`${base}/console`);
     await page.getByRole("link", { name: "Orders", exact: true }).click();
+    await page.getByRole("link", { name: "due within a day" }).click();
+    must(await page.getByRole("link", { name: process.env.CONSOLE_ORDER }).isVisible(), "a filter lists the order");
     await page.getByLabel(/Order ID/).fill(process.env.CONSOLE_ORDER);
     await page.getByRole("button", { name: "Search" }).click();
     must(page.url().endsWith(`/console/orders/${process.env.CONSOLE_ORDER}`), `the search leads to the story: ${page.url()}`);
@@ -129,8 +132,12 @@ const scenarios = {
     await page.keyboard.press("Enter");
     must((await page.evaluate(() => document.activeElement.id)) === "main", "to the content");
     await page.goto(`${base}/console`);
-    await page.locator("#chart canvas").waitFor();
-    must((await page.evaluate(() => window.kept)).length === 0, "the chart is drawn within the policy");
+    must((await page.locator(".chart path").first().evaluate((path) => path.getBBox().width)) > 0, "the curves are drawn");
+    await page.getByRole("link", { name: "last day" }).click();
+    await page.getByText("Values as a table").click();
+    const asOf = await page.locator(".asof time").getAttribute("datetime");
+    await page.locator(`.asof time:not([datetime="${asOf}"])`).waitFor();
+    must((await page.locator(".values tbody tr:visible").count()) === 145, "a refresh keeps the period, and the table open");
     await context.close();
   },
 
@@ -176,7 +183,7 @@ const scenarios = {
     const tabs = [];
     for (let count = 0; count < 60; count++) {
       const page = await context.newPage();
-      await page.goto(`${base}/console`);
+      await page.goto(`${base}/console?period=${["hour", "day", "month"][count % 3]}`);
       tabs.push(page);
     }
     const before = renewals;
@@ -192,16 +199,12 @@ const scenarios = {
   async pictures(browser) {
     const context = await open(browser, { colorScheme: "light", viewport: { width: 1280, height: 800 } });
     const page = await context.newPage();
+    const heights = { overview: 1210, orders: 640, order: 2000 };
     for (const [name, path] of Object.entries(JSON.parse(process.env.CONSOLE_SHOTS))) {
       await page.goto(`${base}${path}?every=0`);
       await page.locator("h1").waitFor();
-      // Rates need two heartbeats of each process.
-      for (let tries = 0; tries < 60 && (await page.getByText("Available after ten seconds").count()) > 0; tries++) {
-        await page.waitForTimeout(1000);
-        await page.reload();
-      }
       await page.evaluate(() => document.fonts.ready);
-      await page.screenshot({ path: `${process.env.CONSOLE_PICTURES}/${name}.png`, fullPage: name === "order" });
+      await page.screenshot({ path: `${process.env.CONSOLE_PICTURES}/${name}.png`, fullPage: true, clip: { x: 0, y: 0, width: 1280, height: heights[name] } });
     }
     await context.close();
     must(true, "the pictures are made");

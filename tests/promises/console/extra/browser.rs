@@ -10,6 +10,7 @@ use tests::{World, env, repository, simulator};
 use tokio::process::Command;
 use tokio::time::timeout;
 
+use super::size::furnish;
 use crate::console::stage::{ACTS, LOOKS, Stage, park};
 
 /// Whether everything is to be run.
@@ -34,16 +35,32 @@ async fn browse(stage: &Stage, (name, password): (&str, &str), scenarios: &[&str
     assert!(output.status.success(), "{said}\n{complained}");
 }
 
+/// Totals of the last day, with five minutes in which the relay was down.
+const PAST_MINUTES: &str = "
+    insert into minute_totals
+    select date_trunc('minute', now()) - m * interval '1 minute',
+           case when m between 21 and 25 then '{}'
+                when m = 20 then array[orders, 0, 0, 0, 0, 0, 0, 0, 0, 0, orders, 4 * orders, 0, 0, 0]
+                else array[orders, 1 + m % 2, (m % 9 = 0)::int, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0] end,
+           case m when 20 then 298000 else 21 + m % 20 end,
+           case when m between 21 and 25 then 0 when m = 20 then 4 * orders else orders * 2 / 3 + m % 5 end,
+           case when m > 42 then 24 else 36 end, case when m between 20 and 24 then (25 - m) * 2 * orders else m % 4 end
+    from generate_series(1, 1440) m, lateral (select (40 + 12 * sin(m / 200.0) + m * m % 11)::int as orders) per_minute";
+
 /// A console with something on every page.
 async fn furnished(world: &World) -> (Stage, Simulator) {
     let simulator = simulator().await;
     let environment = tests::wechat_environment(&simulator);
     let environment: Vec<(&str, &str)> = environment.iter().map(|(name, value)| (*name, value.as_str())).collect();
     world.stock("tea", 500).await;
-    let stage = Stage::with(world, &["run"], &environment).await;
+    world.execute(PAST_MINUTES).await;
     park(world, 12, "x").await;
-    for _ in 0..30 {
-        world.order("tea", Duration::from_millis(200)).await;
+    let stage = Stage::with(world, &["run"], &environment).await;
+    for number in 0..60 {
+        let order = world.order("tea", Duration::from_millis([200, 1_800_000][number % 10 / 9])).await;
+        if number % 20 == 9 {
+            world.pay(&order.id, None).await.unwrap();
+        }
     }
     let order = world.order_at_gateway(&simulator, &[]).await;
     stage.done("order-close", &[("order", order.id.as_str()), ("why", "asked by phone")]).await;
@@ -72,14 +89,23 @@ async fn message(world: &World) -> String {
     format!("/console/parked/{}", world.number("select min(id) from parked where state = 'held'").await)
 }
 
+/// Returns the page of the order that was paid too late.
+async fn refunded_order(world: &World) -> String {
+    let query = sqlx::query_scalar("select order_id from refunds where refund_no <> 'overdue-7' limit 1");
+    let id: String = query.fetch_one(&world.pool).await.unwrap();
+    format!("/console/orders/{id}")
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn in_a_browser_it_is_whole_readable_and_within_its_policy() {
     let world = World::new().await;
     let (stage, _simulator) = furnished(&world).await;
     let message = message(&world).await;
+    let refunded = refunded_order(&world).await;
     let pages: Vec<&str> = PAGES
         .into_iter()
         .chain([message.as_str(), "/console/parked/list", "/console/nowhere", "/console/timers?subject=A-1"])
+        .chain([refunded.as_str(), "/console?period=day", "/console?period=month", "/console/orders?show=parked"])
         .collect();
     let pages = json!(pages).to_string();
     browse(&stage, ACTS, &["look", "renew", "away"], &[("CONSOLE_PAGES", pages)]).await;
@@ -125,7 +151,8 @@ async fn sixty_tabs_cost_the_database_no_more_than_one() {
         return;
     }
     let world = World::new().await;
-    let stage = Stage::with(&world, &["run", "--only", "console,sweep"], &[]).await;
+    furnish(&world).await;
+    let stage = Stage::with(&world, &["run", "--only", "console"], &[]).await;
     let commits = format!("select xact_commit from pg_stat_database where datname = '{}'", world.vhost);
     let before = world.number(&commits).await;
     browse(&stage, ACTS, &["tabs"], &[]).await;
@@ -145,11 +172,8 @@ async fn the_manual_has_its_pictures() {
     }
     let world = World::new().await;
     let (stage, _simulator) = furnished(&world).await;
-    let closed: String = sqlx::query_scalar("select order_id from refunds where refund_no <> 'overdue-7' limit 1")
-        .fetch_one(&world.pool)
-        .await
-        .unwrap();
-    let shots = json!({ "overview": "/console", "order": format!("/console/orders/{closed}") });
+    stage.shows("/console", "data-label=\"Closed\">5").await;
+    let shots = json!({ "order": refunded_order(&world).await, "overview": "/console", "orders": "/console/orders" });
     let folder = repository("docs/console");
     let more = [("CONSOLE_SHOTS", shots.to_string()), ("CONSOLE_PICTURES", folder.to_str().unwrap().to_owned())];
     browse(&stage, ACTS, &["pictures"], &more).await;

@@ -7,6 +7,7 @@ use store::{OperatorActions, OrderStore, ParkedTable, PostgresStore, Processes, 
 use tests::{World, read_by, reads};
 
 use super::browser::all;
+use crate::console::order_list::assert_pages_read_little;
 use crate::console::stage::Stage;
 
 /// Orders and parked messages: few, or as `make test-console` has them.
@@ -16,9 +17,9 @@ fn sizes() -> (i64, i64) {
 
 /// What there is much of.
 const FURNISHED: [&str; 8] =
-    ["orders", "parked", "processes", "process_minutes", "order_trail", "operator_actions", "refunds", "payments"];
+    ["orders", "parked", "processes", "minute_totals", "order_trail", "operator_actions", "refunds", "payments"];
 
-async fn furnish(world: &World) {
+pub(super) async fn furnish(world: &World) {
     let (orders, parked) = sizes();
     world
         .execute(&format!(
@@ -36,9 +37,9 @@ async fn furnish(world: &World) {
              select gen_random_uuid(), 'host-' || n, n, '0.1.0', '{{relay,worker}}', now() - interval '1 day', now() + interval '1 hour',
                     '[{{\"of\":\"gateway\",\"name\":\"wechat\",\"call\":\"query\"}},{{\"of\":\"endpoint\",\"name\":\"shop\",\"call\":\"\"}}]'
              from generate_series(1, 20) n;
-             insert into process_minutes (minute, process, late, late_max_ms)
-             select date_trunc('minute', now()) - m * interval '1 minute', id, array[100, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0], 20
-             from processes, generate_series(0, 60) m;
+             insert into minute_totals
+             select date_trunc('minute', now()) - m * interval '1 minute', array[100 + m % 37, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0], 20, m % 91, 3, m % 7
+             from generate_series(1, 31 * 24 * 60) m;
              insert into order_trail (subject, step, actor, detail, at)
              select 'o-' || n, 'came', 'worker', 'from its queue', now() - (n % 9) * interval '1 day' - n * interval '1 microsecond' from generate_series(1, {orders}) n;
              insert into operator_actions (operator, role, action, subject, state)
@@ -70,7 +71,13 @@ async fn no_page_counts_to_the_end_or_reads_a_table_as_a_whole() {
     assert!(stage.page("/console").await.contains("10,000 or more"), "it says that it has not counted to the end");
     let pages = [
         "/console",
+        "/console?period=day",
+        "/console?period=month",
         "/console/orders",
+        "/console/orders?show=closed&sort=earliest",
+        "/console/orders?show=cancelled",
+        "/console/orders?show=due-1h",
+        "/console/orders?show=parked",
         "/console/orders?id=o-",
         "/console/orders/o-12",
         "/console/parked",
@@ -98,6 +105,7 @@ async fn no_page_counts_to_the_end_or_reads_a_table_as_a_whole() {
     stage.end().await;
     assert_eq!(read_without_index().await, before);
     // Nor is an index read to its end.
+    assert_pages_read_little(&world, "orders").await;
     let parked = ParkedTable::new(client.clone());
     let (rows, entries) = read_by(&client, "parked", parked.groups_up_to(1_000)).await;
     assert!(rows == 0 && (5_000..6_000).contains(&entries), "five reasons, each to its bound: {entries}");
@@ -135,7 +143,7 @@ async fn snapshot(world: &World) {
         ends.push(("overview", begun.elapsed()));
         processes.all().await.unwrap();
         ends.push(("processes", begun.elapsed()));
-        processes.minutes(60, Some(time::OffsetDateTime::now_utc() - Duration::from_secs(60))).await.unwrap();
+        store::totals(&client, Duration::from_mins(1), 60).await.unwrap();
         ends.push(("minutes", begun.elapsed()));
         parked.groups_up_to(1_000).await.unwrap();
         ends.push(("groups", begun.elapsed()));

@@ -50,6 +50,8 @@ pub(crate) struct FlowFacts {
     pub(crate) has_remote_orders: bool,
     /// Orders closed per second since the last full minute began; `None` means that the database has not responded yet.
     pub(crate) closed_per_second: Option<f64>,
+    /// Orders paid per second in the same time.
+    pub(crate) paid_per_second: Option<f64>,
 }
 
 /// Returns the cards in the order in which an order passes them: outbox, lanes, the workers' memory, and then the three
@@ -145,32 +147,23 @@ impl CardBuilder<'_> {
     }
 
     fn closed(&self) -> Card {
-        let card = self.card(Part::Closed, self.l.t.closed, "/console/orders");
+        let card = self.card(Part::Closed, self.l.t.closed, "/console/orders?show=closed");
         let Some(per_second) = self.facts.closed_per_second else {
             return card.without_figure(self.l.t.outage_database);
         };
-        let card =
-            card.with_figure(self.rate(per_second)).noted(fill(self.texts.per_second, &[&self.texts.last_minutes]));
-        self.note_outage(card, self.l.snapshot.database.outage.is_some())
+        self.with_rate(card, per_second)
     }
 
     fn paid(&self) -> Card {
         let card = self.card(Part::Paid, self.texts.paid, "/console/gateways");
-        let Some(database) = self.l.snapshot.database.value() else {
+        let (Some(database), Some(per_second)) = (self.l.snapshot.database.value(), self.facts.paid_per_second) else {
             return card.without_figure(self.l.t.outage_database);
         };
-        // The rate comes from the heartbeats, which count only payments that Overdue learns of from a gateway. Without
-        // a gateway, a rate of 0 would be misleading.
-        if database.gateways.is_empty() {
+        // Payments that the shop's own SQL records are not counted. A rate of 0 would be misleading if all are such.
+        if database.gateways.is_empty() && database.minutes.iter().all(|minute| minute.paid.unwrap_or(0) == 0) {
             return card.without_figure(self.texts.no_gateway);
         }
-        let Some(paid) = &database.paid_rate else { return card.without_figure(self.texts.no_rate) };
-        let period = match paid.period.as_secs() {
-            55..=70 => self.texts.last_minute.to_owned(),
-            seconds => fill(self.texts.last_seconds, &[&seconds]),
-        };
-        let card = card.with_figure(self.rate(paid.per_second)).noted(fill(self.texts.per_second, &[&period]));
-        self.note_outage(card, self.l.snapshot.database.outage.is_some())
+        self.with_rate(card, per_second)
     }
 
     fn parked(&self) -> Card {
@@ -226,9 +219,10 @@ impl CardBuilder<'_> {
         Figure { short: format!("{}{more}", self.short(value.number)), full: count(value, self.l.t) }
     }
 
-    fn rate(&self, per_second: f64) -> Figure {
+    fn with_rate(&self, card: Card, per_second: f64) -> Card {
         let short = rate(per_second, self.l.language());
-        Figure { full: short.clone(), short }
+        let card = card.with_figure(Figure { full: short.clone(), short }).noted(self.texts.per_second.to_owned());
+        self.note_outage(card, self.l.snapshot.database.outage.is_some())
     }
 }
 

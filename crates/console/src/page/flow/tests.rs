@@ -9,12 +9,16 @@ use super::line_breaks::width_of;
 use super::{FlowFacts, FlowPicture, card};
 use crate::layout::Layout;
 use crate::page::problems::problems;
-use crate::paid_meter::PaidRate;
 use crate::samples::{database, layout, now, queue, queues, responding, unreachable_server, waiting};
 use crate::snapshot::DatabaseState;
 use crate::text::Language;
 
-const FACTS: FlowFacts = FlowFacts { has_broker: true, has_remote_orders: false, closed_per_second: Some(12.0) };
+const FACTS: FlowFacts = FlowFacts {
+    has_broker: true,
+    has_remote_orders: false,
+    closed_per_second: Some(12.0),
+    paid_per_second: Some(41.26),
+};
 
 /// Returns the cards of the wide drawing, from the outbox to the parked messages.
 fn drawn(l: &Layout, facts: &FlowFacts) -> Vec<PlacedCard> {
@@ -57,7 +61,7 @@ fn each_part_links_to_its_page_and_nothing_is_marked_while_all_is_well() {
             "console/processes",
             "console/lanes",
             "console/processes",
-            "console/orders",
+            "console/orders?show=closed",
             "console/gateways",
             "console/parked"
         ]
@@ -109,15 +113,17 @@ fn an_unknown_figure_is_not_zero() {
     let cards = drawn_with(|database, queues| {
         queues[2].messages = None;
         database.gateways.clear();
+        database.minutes = Default::default();
     });
     assert_eq!(unknown(&cards), [false, true, false, false, true, false]);
     assert!(cards[4].label.contains("the shop records payments"), "{}", cards[4].label);
     let cards = drawn_with(|database, queues| {
         queues.clear();
-        database.paid_rate = None;
+        // Payments through the API count without a gateway.
+        database.gateways.clear();
         database.processes.clear();
     });
-    assert_eq!(unknown(&cards), [false, true, true, false, true, false]);
+    assert_eq!(unknown(&cards), [false, true, true, false, false, false]);
 }
 
 #[test]
@@ -138,12 +144,15 @@ fn large_numbers_and_long_names_fit_into_their_cards() {
         database.processes[0].heartbeat.held_orders = i64::MAX;
         database.processes[0].heartbeat.circuits = vec![open_circuit(&"gateway".repeat(40))];
         database.groups = vec![parked(i64::MAX)];
-        database.paid_rate = Some(PaidRate { per_second: 98_765_432.1, period: Duration::from_secs(12) });
         for (position, queue) in queues.iter_mut().enumerate() {
             queue.messages = Some(9_999_999 << (position * 3));
         }
         let l = layout(language, responding(database), responding(queues));
-        let cards = card::cards(&l, &problems(&l), &FlowFacts { closed_per_second: Some(1e9), ..FACTS });
+        let cards = card::cards(
+            &l,
+            &problems(&l),
+            &FlowFacts { closed_per_second: Some(1e9), paid_per_second: Some(98_765_432.1), ..FACTS },
+        );
         for placed in drawing::wide(&cards).cards.into_iter().chain(drawing::narrow(&cards).cards) {
             for text in &placed.texts {
                 let font_size = match text.class {

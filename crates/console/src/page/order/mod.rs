@@ -1,18 +1,20 @@
-//! The page of one order: `records.rs` loads its rows, `history.rs` lists past events, and `next_steps.rs` predicts
-//! what comes next.
+//! The page of one order: `records.rs` loads its rows, `payments.rs` makes the table of payments, `history.rs` lists
+//! past events, and `next_steps.rs` predicts what comes next.
 
 mod history;
 mod next_steps;
+mod payments;
 mod records;
 
 use askama::Template;
 use axum::extract::Path;
 use axum::response::Response;
 use http::StatusCode;
-use shop::{Item, OrderView, PaymentView};
+use shop::{Item, OrderView};
 
 use self::history::{HistoryEntry, history};
 use self::next_steps::{NextStep, RunningRoles, next_steps};
+use self::payments::{PaymentRow, payments};
 use self::records::OrderRecords;
 use crate::console::{Console, ConsoleState};
 use crate::format::{number, plain};
@@ -31,6 +33,7 @@ struct OrderPage {
 
 struct OrderDetails {
     order: Option<OrderView>,
+    payments: Vec<PaymentRow>,
     history: Vec<HistoryEntry>,
     next: Vec<NextStep>,
     /// Reasons why a button is disabled, apart from the user's role.
@@ -67,27 +70,13 @@ fn details(records: OrderRecords, console: &Console, l: &Layout) -> OrderDetails
     };
     let is_overdue = records.order.as_ref().is_some_and(|order| order.status == "pending" && order.overdue);
     let why_not_extend = why_not_close.clone().or_else(|| is_overdue.then(|| l.t.why_past.to_owned()));
-    let history = history(&records, l);
-    OrderDetails { order: records.order, next: next.collect(), history, why_not_close, why_not_extend }
+    let (payments, history) = (payments(&records, l.t), history(&records, l));
+    OrderDetails { order: records.order, payments, next: next.collect(), history, why_not_close, why_not_extend }
 }
 
 impl OrderPage {
-    /// Returns the CSS class for the status of an order.
-    fn tone(&self, status: &str) -> &'static str {
-        match status {
-            "paid" => "good",
-            "pending" => "warn",
-            _ => "plain",
-        }
-    }
-
     fn items(&self, items: &[Item]) -> String {
         let items: Vec<String> = items.iter().map(|item| format!("{} × {}", item.sku, number(item.quantity))).collect();
         plain(&items.join(", "))
-    }
-
-    fn payment(&self, payment: &PaymentView) -> String {
-        let transaction = payment.transaction_id.as_ref().map(|id| format!(" · {id}")).unwrap_or_default();
-        plain(&format!("{} · {} · {}{transaction}", payment.gateway, payment.trade_no, payment.state))
     }
 }

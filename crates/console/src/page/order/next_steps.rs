@@ -6,6 +6,7 @@ use shop::OrderView;
 use time::OffsetDateTime;
 
 use super::records::OrderRecords;
+use crate::format::money;
 use crate::text::{Texts, fill};
 
 /// An event that is expected to happen to an order.
@@ -62,9 +63,12 @@ pub(super) fn next_steps(
                 let text = fill(t.next_refund_operator, &[&refund.refund_no]);
                 steps.push(NextStep { at: None, text, href: Some("/console/refunds".to_owned()) });
             }
-            _ => {
-                let text = fill(t.next_refund, &[&refund.refund_no]);
-                steps.push(NextStep { at: Some(refund.next_attempt_at), text, href: None });
+            state => {
+                let amount = refund.amount_minor.zip(refund.currency.as_ref());
+                let amount = amount.map_or(t.not_known.to_owned(), |(minor, currency)| money(minor, currency));
+                let text = if state == "requested" { t.next_refund_request } else { t.next_refund_query };
+                let text = fill(text, &[&refund.trade_no, &amount, &refund.gateway]);
+                steps.push(NextStep { at: Some(refund.next_attempt_at.max(now)), text, href: None });
             }
         }
     }

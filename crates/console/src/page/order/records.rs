@@ -37,6 +37,9 @@ pub(super) async fn load(console: &Console, id: &str) -> anyhow::Result<OrderRec
         Err(OrderError::Unknown(_)) => None,
         Err(error) => return Err(error.into()),
     };
+    // The queries follow the money: an open payment becomes a refund, and a finished refund becomes history. In another
+    // order, a page could lack the next step of money that its history shows as under way.
+    let refunds = Refunds::new(client.clone()).of_order(id).await?;
     let timeline = match shop::timeline(&mut connection, &order).await {
         Ok(entries) => entries,
         Err(OrderError::Unknown(_)) => Vec::new(),
@@ -52,7 +55,7 @@ pub(super) async fn load(console: &Console, id: &str) -> anyhow::Result<OrderRec
         steps: store::order_steps(client, id, STEPS_MAX).await?,
         actions: OperatorActions::new(client.clone()).about(id, ROWS_MAX).await?,
         parked: ParkedTable::new(client.clone()).of_order(id, ROWS_MAX).await?,
-        refunds: Refunds::new(client.clone()).of_order(id).await?,
+        refunds,
         in_outbox: store::waiting_in_outbox(client, id).await?,
     })
 }

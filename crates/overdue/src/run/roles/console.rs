@@ -49,6 +49,7 @@ pub(super) fn pages(
         management,
         passive,
         shop: context.orders.shop(),
+        service: context.orders.service(),
         lanes: context.lanes.clone(),
         checks: Arc::new(Checks(Scope::of(settings, context.lane_settings, &context.http.management))),
         access,

@@ -1,0 +1,85 @@
+//! Periods that the curves can cover, each divided into intervals of equal length.
+
+use std::time::Duration;
+
+use store::TOTALS_RETENTION;
+use time::OffsetDateTime;
+
+use crate::snapshot::MINUTES;
+use crate::text::curves::Texts;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum Period {
+    Hour,
+    Day,
+    Month,
+}
+
+impl Period {
+    pub(super) const ALL: [Self; 3] = [Self::Hour, Self::Day, Self::Month];
+
+    /// Returns the period with this name, or the hour.
+    pub(crate) fn parse(name: &str) -> Self {
+        Self::ALL.into_iter().find(|period| period.name().eq_ignore_ascii_case(name)).unwrap_or(Self::Hour)
+    }
+
+    /// Returns the value of the query parameter `period`.
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Hour => "hour",
+            Self::Day => "day",
+            Self::Month => "month",
+        }
+    }
+
+    pub(super) fn title(self, texts: &Texts) -> &'static str {
+        match self {
+            Self::Hour => texts.hour,
+            Self::Day => texts.day,
+            Self::Month => texts.month,
+        }
+    }
+
+    /// Returns the time that one point covers.
+    pub(super) fn interval(self) -> Duration {
+        Duration::from_mins(match self {
+            Self::Hour => 1,
+            Self::Day => 10,
+            Self::Month => 6 * 60,
+        })
+    }
+
+    /// Returns the number of intervals before the current one.
+    pub(super) fn intervals(self) -> u32 {
+        match self {
+            Self::Hour => MINUTES,
+            Self::Day => 144,
+            // The oldest interval is left out, because some of its minutes are deleted already.
+            Self::Month => (TOTALS_RETENTION.as_secs() / self.interval().as_secs()) as u32 - 1,
+        }
+    }
+
+    /// Returns the label on the time axis for an interval that begins at `at`, if it gets one.
+    pub(super) fn tick(self, at: OffsetDateTime) -> Option<String> {
+        let every_min = match self {
+            Self::Hour => 15,
+            Self::Day => 6 * 60,
+            Self::Month => 7 * 24 * 60,
+        };
+        let label = || if self == Self::Month { date(at) } else { clock(at) };
+        (at.unix_timestamp() % (every_min * 60) == 0).then(label)
+    }
+
+    /// Returns the start of an interval in as few characters as identify it within the period.
+    pub(super) fn short_time(self, at: OffsetDateTime) -> String {
+        if self == Self::Hour { clock(at) } else { format!("{} {}", date(at), clock(at)) }
+    }
+}
+
+fn date(at: OffsetDateTime) -> String {
+    format!("{:02}-{:02}", u8::from(at.month()), at.day())
+}
+
+fn clock(at: OffsetDateTime) -> String {
+    format!("{:02}:{:02}", at.hour(), at.minute())
+}

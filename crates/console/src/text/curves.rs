@@ -1,0 +1,41 @@
+//! Texts of the curves on the first page.
+
+use super::Language;
+
+/// Returns the texts in a language.
+pub(crate) fn texts(language: Language) -> &'static Texts {
+    match language {
+        Language::English => &EN,
+        Language::Chinese => &ZH,
+    }
+}
+
+texts! {
+    title: "Over time", "趋势";
+    hour: "last hour", "最近一小时";
+    day: "last day", "最近一天";
+    month: "last 31 days", "最近 31 天";
+    orders: "Orders per minute", "每分钟订单数";
+    paid: "Paid", "已支付";
+    closed_per_minute: "Closed per minute", "每分钟关闭";
+    paid_per_minute: "Paid per minute", "每分钟支付";
+    delay: "Delay after the deadline", "关单延迟";
+    parked: "Parked messages", "异常消息";
+    outbox: "Rows in the outbox", "发件箱行数";
+    highest: "{}: at most {}, at {} UTC", "{}：最高 {}，时间 {} UTC";
+    help_of_minutes: "One point per minute; times are in UTC.", "每分钟一个点，时间为 UTC。";
+    help_of_intervals: "One point per {}, with the average of the orders and the largest backlogs; times are in UTC.", "每 {}一个点，订单数取平均值，积压取最大值，时间为 UTC。";
+    help_of_marks: "A ring is an incomplete value. Grey means no data.", "圆圈表示尚未统计完的数值，灰色表示没有数据。";
+    values: "Values as a table", "数值表格";
+    incomplete: "incomplete", "未统计完";
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn both_languages_have_every_text_with_the_same_values() {
+        crate::text::tests::assert_translated(EN.all(), ZH.all());
+    }
+}

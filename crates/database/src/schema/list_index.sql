@@ -1,0 +1,14 @@
+-- Returns the tables that lack a valid index of ended orders: `orders` itself, and before it its partitions. Each row has the quoted names
+-- of table, schema and index, and whether the table is partitioned.
+with tables as (
+    select c.oid, c.relnamespace, c.relkind, c.relowner, c.oid = 'orders'::regclass as is_root, named.index,
+           exists (select from pg_index i join pg_class x on x.oid = i.indexrelid
+                   where i.indrelid = c.oid and i.indisvalid and x.relname = named.index) as has_index
+    from pg_class c, lateral (select (c.relname || '_ended_by_deadline')::name as index) named
+    where c.oid = 'orders'::regclass or c.oid in (select relid from pg_partition_tree('orders') where isleaf)
+)
+select oid::regclass::text, relnamespace::regnamespace::text, quote_ident(index), relkind = 'p'
+from tables
+where not has_index and relkind in ('r', 'p')
+  and exists (select from tables root where root.is_root and not root.has_index and pg_has_role(root.relowner, 'usage'))
+order by is_root, oid

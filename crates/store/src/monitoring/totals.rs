@@ -1,0 +1,66 @@
+//! Totals over time, for the curves of the console. The table `minute_totals` has one row per minute. Heartbeats add
+//! closed and paid orders to it (`record_heartbeat.sql`), and `count_backlogs` stores what waits.
+
+use std::time::Duration;
+
+use database::Client;
+use time::OffsetDateTime;
+use tokio_postgres::Row;
+
+use crate::sql::{bigint, seconds, unsigned};
+use crate::{Count, Lateness, StoreError};
+
+/// Work of all processes in an interval, and the largest backlogs in it. `None` stands for a value that no process has
+/// counted.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Totals {
+    /// Start of the interval.
+    pub at: OffsetDateTime,
+    /// Lateness of the closes.
+    pub lateness: Lateness,
+    /// Number of paid orders.
+    pub paid: Option<u64>,
+    /// Number of messages that waited for an operator.
+    pub parked_messages: Option<Count>,
+    /// Number of rows in the outbox.
+    pub outbox_rows: Option<Count>,
+}
+
+/// Retention of the totals.
+pub const TOTALS_RETENTION: Duration = Duration::from_hours(31 * 24);
+
+/// Maximum up to which a backlog is counted.
+const BACKLOG_MAX: u64 = 100_000;
+
+/// Returns the totals of the current interval and of `count` intervals before it, the oldest first. `interval` is a
+/// number of whole minutes, and intervals begin at its multiples since 1970. Those in which no process ran are left
+/// out.
+pub async fn totals(client: &Client, interval: Duration, count: u32) -> Result<Vec<Totals>, StoreError> {
+    let (interval_s, count) = (interval.as_secs_f64(), f64::from(count));
+    let rows = client.query(include_str!("totals.sql"), &[&interval_s, &count]).await?;
+    rows.iter().map(totals_of).collect()
+}
+
+/// Counts the parked messages and the rows of the outbox, unless a process has done so in this minute. Returns the time
+/// until the next minute.
+pub async fn count_backlogs(client: &Client) -> Result<Duration, StoreError> {
+    let rest_s = client.transaction(async |transaction| {
+        // The limits are short, because the caller's next heartbeat waits meanwhile.
+        transaction.batch_execute("set local lock_timeout = '100ms'; set local statement_timeout = '2s'").await?;
+        transaction.query_one(include_str!("count_backlogs.sql"), &[&bigint(BACKLOG_MAX + 1)]).await?.try_get(0)
+    });
+    Ok(seconds(rest_s.await?))
+}
+
+fn totals_of(row: &Row) -> Result<Totals, StoreError> {
+    let backlog = |name| -> Result<Option<Count>, StoreError> {
+        Ok(row.try_get::<_, Option<i64>>(name)?.map(|counted| Count::up_to(BACKLOG_MAX, counted)))
+    };
+    Ok(Totals {
+        at: row.try_get("at")?,
+        lateness: Lateness::from_columns(row.try_get("late")?, row.try_get("late_max_ms")?),
+        paid: row.try_get::<_, Option<i64>>("paid")?.map(unsigned),
+        parked_messages: backlog("parked_messages")?,
+        outbox_rows: backlog("outbox_rows")?,
+    })
+}

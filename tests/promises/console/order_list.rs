@@ -1,0 +1,249 @@
+//! The list of orders: filters, directions and pages, wherever the orders are.
+
+use database::Purpose;
+use order::OrderStatus;
+use store::{ListRequest, OrderFilter, PageCursor};
+use tests::{SHOP_KEY, ShopService, World, read, read_by};
+
+use super::stage::Stage;
+
+/// Returns the order IDs in the section of a page that has this heading.
+pub(super) fn ids(page: &str, section: &str) -> Vec<String> {
+    let Some((_, section)) = page.split_once(&format!("<h2 id=\"{section}\">")) else { return Vec::new() };
+    let rows = section.split("</section>").next().unwrap().split("<th scope=\"row\"><a ").skip(1);
+    rows.map(|row| row.split(['>', '<']).nth(1).unwrap().to_owned()).collect()
+}
+
+/// Returns the path of the next page.
+pub(super) fn next_page(page: &str) -> Option<String> {
+    let href = page.split_once("rel=\"next\" href=\"")?.1.split('"').next()?;
+    Some(format!("/console/{}", href.replace("&#38;", "&")))
+}
+
+/// Returns the IDs of all pages of a list.
+async fn walk(stage: &Stage, query: &str) -> Vec<String> {
+    let (mut all, mut path) = (Vec::new(), Some(format!("/console/orders?{query}")));
+    while let Some(current) = path {
+        let page = stage.page(&current).await;
+        assert!(!page.contains("Cannot load") && all.len() < 5_000, "{current}: {page}");
+        path = next_page(&page);
+        let listed = ids(&page, "list");
+        assert!(path.is_none() || listed.len() == 50, "only the last page is short: {current}");
+        assert!(all.is_empty() || !listed.is_empty(), "no link leads to an empty page: {current}");
+        all.extend(listed);
+    }
+    all
+}
+
+/// Compares both directions of each filter with a plain query.
+async fn assert_lists(world: &World, stage: &Stage, filters: &[(&str, &str)]) {
+    for (filter, condition) in filters {
+        for (sort, direction) in [("latest", "desc"), ("earliest", "asc")] {
+            let query = format!(
+                "select id::text from orders where {condition}
+                 order by payment_deadline is null, payment_deadline >= '9000-01-01Z', payment_deadline {direction}, orders.id {direction}"
+            );
+            let expected: Vec<String> =
+                sqlx::query_scalar(sqlx::AssertSqlSafe(query)).fetch_all(&world.pool).await.unwrap();
+            assert_eq!(walk(stage, &format!("show={filter}&sort={sort}")).await, expected, "{filter}, {sort}");
+        }
+    }
+}
+
+/// Inserts orders of all statuses. Many share a deadline; the pending ones are due in 2, 30, 600 or 6,000 minutes.
+async fn insert_orders(world: &World, count: u32) {
+    let insert = format!(
+        "insert into orders (id, status, amount_minor, currency, payment_deadline, paid_at, closed_at)
+         select 'order_' || n, status, n, 'CNY',
+                case when n % 50 < 4 then '9000-01-01Z'
+                     when status = 'pending' then now() + (array[2, 30, 600, 6000])[1 + n / 4 % 4] * interval '1 minute' + n % 3 * interval '1 us'
+                     else now() - n / 7 * interval '1 second' end,
+                case status when 'paid' then now() end, case status when 'closed' then now() end
+         from generate_series(1, {count}) n,
+              lateral (select (array['pending', 'closed', 'paid', case when n < 40 then 'cancelled' else 'closed' end])[1 + n % 4] as status) s"
+    );
+    world.execute(&insert).await;
+}
+
+const FILTERS: [(&str, &str); 8] = [
+    ("all", "true"),
+    ("pending", "status = 'pending'"),
+    ("closed", "status = 'closed'"),
+    ("paid", "status = 'paid'"),
+    ("cancelled", "status::text = 'cancelled'"),
+    ("overdue", "status = 'pending' and payment_deadline < now()"),
+    ("due-1h", "status = 'pending' and payment_deadline between now() and now() + interval '1 hour'"),
+    ("due-1d", "status = 'pending' and payment_deadline between now() and now() + interval '1 day'"),
+];
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_filter_lists_its_orders_once_with_the_overdue_ones_on_top() {
+    for tables in [String::new(), read("docs/partitioned-tables.sql")] {
+        let world = World::bare(&[]).await;
+        world.execute(&tables).await;
+        insert_orders(&world, 400).await;
+        let stage = Stage::with(&world, &["run", "--only", "console"], &[]).await;
+        let first = stage.page("/console/orders").await;
+        assert!(!first.contains("Pending past their deadline") && ids(&first, "list").len() == 50, "{first}");
+        let late = "update orders set payment_deadline = now() - amount_minor * interval '1 minute'
+                    where status = 'pending' and amount_minor <= 240";
+        world.execute(late).await;
+        assert_lists(&world, &stage, &FILTERS).await;
+        let on_top = ids(&stage.page("/console/orders?show=paid").await, "overdue");
+        assert_eq!((on_top.len(), on_top[0].as_str()), (10, "order_240"));
+        let damaged = stage.page("/console/orders?after=yesterday-ish&after_id=1").await;
+        assert!(damaged.contains("Cannot load") && damaged.contains("First page"), "{damaged}");
+        stage.end().await;
+        world.close().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_page_continues_after_its_last_order_when_new_ones_arrive() {
+    let world = World::bare(&[]).await;
+    insert_orders(&world, 200).await;
+    let stage = Stage::with(&world, &["run", "--only", "console"], &[]).await;
+    let before = walk(&stage, "show=all").await;
+    let second = next_page(&stage.page("/console/orders").await).unwrap();
+    let change = format!(
+        "insert into orders (id, amount_minor, currency, payment_deadline) values ('newest', 1, 'CNY', now() + interval '1 year');
+         delete from orders where id = '{}'",
+        before[49]
+    );
+    world.execute(&change).await;
+    assert_eq!(ids(&stage.page(&second).await, "list"), before[50..100]);
+    stage.end().await;
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn parked_orders_are_listed_once_also_if_they_are_unknown() {
+    let world = World::bare(&[]).await;
+    insert_orders(&world, 200).await;
+    world
+        .execute(
+            "select overdue_arm('receipt', '1', now() + interval '1 day', '{}');
+             insert into parked (reason, orders, routing_key, body, fingerprint, first_at, last_at, state, changed_at)
+             select reason, orders, 'now.payment', '', gen_random_uuid()::text::bytea, now(), now(), state, case state when 'dropped' then now() end
+             from (values ('not_closed', array(select 'order_' || n from generate_series(1, 70) n), 'held'),
+                          ('delivery_limit', '{order_70, order_71, receipt:1}', 'held'),
+                          ('unknown_order', array(select 'unknown_' || n from generate_series(10, 69) n), 'held'),
+                          ('not_closed', '{order_99}', 'dropped')) messages (reason, orders, state)",
+        )
+        .await;
+    let stage = Stage::with(&world, &["run", "--only", "console"], &[]).await;
+    let mut expected = walk(&stage, "show=all").await;
+    expected.retain(|id| id["order_".len()..].parse::<u32>().unwrap() <= 71);
+    let undated = expected.split_off(64);
+    let mut last: Vec<String> = undated.into_iter().chain((10..70).map(|n| format!("unknown_{n}"))).collect();
+    last.sort();
+    let latest_first = [expected.clone(), last.iter().rev().cloned().collect()].concat();
+    assert_eq!(walk(&stage, "show=parked").await, latest_first);
+    expected.reverse();
+    assert_eq!(walk(&stage, "show=parked&sort=earliest").await, [expected, last].concat());
+    stage.end().await;
+    world.close().await;
+}
+
+/// Replaces `orders` by a view over a table with numeric IDs, deadlines of every kind, and an enum that has statuses of
+/// the shop's own and lacks `cancelled`.
+async fn use_own_table(world: &World, count: u32) {
+    let create = format!(
+        "drop table orders cascade;
+         create type state as enum ('cart', 'closed', 'pending', 'paid', 'shipped');
+         create table sales (id bigint primary key, state state not null, pay_until timestamp);
+         insert into sales
+         select n, (enum_range(null::state))[1 + n % 5],
+                case n % 6 when 0 then null
+                           when 1 then (array['infinity', '-infinity', '1970-01-01', '9999-12-31', '0044-03-15 BC'])[1 + n / 30 % 5]::timestamp
+                           else now() at time zone 'UTC' + (n / 9 * 2 - 41) * interval '17 minutes' end
+         from generate_series(1, {count}) n;
+         create view orders as
+         select id::text as id, state as status, 1 as amount_minor, 'CNY'::text as currency, pay_until at time zone 'UTC' as payment_deadline,
+                now() as created_at, null::timestamptz as paid_at, null::timestamptz as closed_at, null::text as transaction_id
+         from sales;
+         create index on sales ((id::text));
+         create index on sales ((pay_until at time zone 'UTC'), (id::text)) where state = 'pending';
+         analyze sales"
+    );
+    world.execute(&create).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn orders_behind_a_view_are_listed_whatever_their_status_and_deadline() {
+    let world = World::bare(&[]).await;
+    use_own_table(&world, 420).await;
+    world.execute(&format!("alter database \"{}\" set timezone = 'America/Los_Angeles'", world.vhost)).await;
+    let stage = Stage::with(&world, &["run", "--only", "console"], &[]).await;
+    assert_lists(&world, &stage, &FILTERS).await;
+    stage.end().await;
+    world.close().await;
+}
+
+/// Asserts that no page of any filter reads more than a few hundred rows of the table, also deep in the list.
+pub(super) async fn assert_pages_read_little(world: &World, table: &str) {
+    let middle =
+        "select to_json(payment_deadline at time zone 'UTC') #>> '{}', id::text from orders where status = 'closed'
+                  order by payment_deadline offset (select count(*) / 2 from orders where status = 'closed') limit 1";
+    let (deadline, id) = sqlx::query_as(middle).fetch_one(&world.pool).await.unwrap();
+    let positions =
+        [None, Some(PageCursor { deadline, id }), Some(PageCursor { deadline: String::new(), id: "5".into() })];
+    let statuses = [OrderStatus::Pending, OrderStatus::Closed, OrderStatus::Cancelled].map(OrderFilter::Status);
+    let client = world.client(1, Purpose::Shop);
+    for filter in statuses.into_iter().chain([OrderFilter::All]) {
+        for (after, is_latest_first) in positions.iter().flat_map(|after| [(after, true), (after, false)]) {
+            let request = ListRequest { filter, is_latest_first, after: after.clone(), orders_max: 50 };
+            let list = async { assert!(!store::list_orders(&client, &request).await.unwrap().lacks_index) };
+            let (rows, entries) = read_by(&client, table, list).await;
+            assert!(rows + entries < 1_000, "{request:?} has read {rows} rows and {entries} index entries");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_large_table_of_a_shop_is_not_scanned_and_the_page_names_the_missing_index() {
+    let world = World::bare(&[]).await;
+    use_own_table(&world, 200_000).await;
+    let stage = Stage::with(&world, &["run", "--only", "console"], &[]).await;
+    let page = stage.page("/console/orders").await;
+    assert_eq!(ids(&page, "list"), ids(&stage.page("/console/orders?show=pending&sort=latest").await, "list"));
+    let advice = page.split_once("Ended orders are not listed").unwrap_or_else(|| panic!("{page}")).1;
+    let create = advice.split('`').nth(1).unwrap().replace("&#39;", "'");
+    world.execute(&create).await;
+    world.execute("analyze sales").await;
+    let page = stage.page("/console/orders?show=closed").await;
+    assert!(!page.contains("not listed") && ids(&page, "list").len() == 50, "after `{create}`: {page}");
+    stage.end().await;
+    assert_pages_read_little(&world, "sales").await;
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn pending_orders_of_a_shops_service_are_listed_by_that_service() {
+    let (world, shop) = (World::bare(&[]).await, ShopService::default());
+    let server = shop.listen().await;
+    let all: Vec<String> = (0..130).map(|n| format!("A-{n}")).collect();
+    // Twelve are overdue, 60 are due within an hour, and the others later.
+    for (n, id) in (0..).zip(&all) {
+        shop.order(id, n + [-600, 1_800, 7_200][usize::from(n >= 12) + usize::from(n >= 72)]);
+    }
+    shop.page_max(7);
+    let ended = "insert into orders (id, status, amount_minor, currency, payment_deadline, closed_at)
+                 values ('A-closed', 'closed', 1, 'CNY', now(), now())";
+    world.execute(ended).await;
+    let url = server.url_of("/shop");
+    let environment =
+        [("OVERDUE_SHOP_URL", url.as_str()), ("OVERDUE_SHOP_KEY_ID", SHOP_KEY.0), ("OVERDUE_SHOP_SECRET", SHOP_KEY.1)];
+    let stage = Stage::with(&world, &["run", "--only", "console"], &environment).await;
+    let first = stage.page("/console/orders").await;
+    assert_eq!((ids(&first, "overdue"), ids(&first, "list")), (all[..10].to_vec(), vec!["A-closed".to_owned()]));
+    assert!(first.contains("19.99 CNY") && first.contains("Orders that Overdue has loaded"), "{first}");
+    assert_eq!(walk(&stage, "show=pending").await, all);
+    assert_eq!(walk(&stage, "show=due-1h").await, all[..72]);
+    assert_eq!(world.number("select count(*) from orders").await, 1, "a list stores nothing");
+    shop.fails("/orders/overdue", tests::Fault::Status(503), usize::MAX);
+    let page = stage.page("/console/orders").await;
+    assert!(page.contains("Cannot load") && ids(&page, "list") == ["A-closed"], "{page}");
+    stage.end().await;
+    world.close().await;
+}
