@@ -1,18 +1,10 @@
 -- oldest program: 18
 -- Totals per minute for the curves of the console, and an index for its list of orders.
 
--- The index takes no lock for long here, because the table is small. In a larger one, `overdue migrate` builds it concurrently
--- afterwards. Only a statement that repeats the condition `… is false` can use the index, so that no plan which was made for few ended
--- orders reads all of them to find one by its ID.
-do $$
-begin
-    if exists (select from pg_class where oid = 'orders'::regclass and relkind in ('r', 'p') and pg_has_role(relowner, 'usage'))
-       and coalesce((select sum(pg_relation_size(relid)) from pg_partition_tree('orders')), pg_relation_size('orders')) < 8 * 1024 * 1024
-    then
-        create index if not exists orders_ended_by_deadline on orders (status, payment_deadline, id) where (status = 'pending') is false;
-    end if;
-end
-$$;
+alter table processes add column paid bigint not null default 0;
+comment on column processes.paid is 'Paid orders that the process has counted since its start.';
+alter table process_minutes add column paid bigint;
+comment on column process_minutes.paid is 'Paid orders that the process has counted in that minute; null: its version counts none.';
 
 create table minute_totals (
     minute          timestamptz primary key,
@@ -22,19 +14,11 @@ create table minute_totals (
     parked_messages bigint,
     outbox_rows     bigint
 );
-comment on table minute_totals is 'Work of all processes and backlogs, for each minute of the last 31 days in which a process ran.';
-comment on column minute_totals.late is 'Closed orders by their delay; the bounds are those of processes.late.';
+comment on table minute_totals is 'Backlogs, and sums of process_minutes, for each minute of the last 31 days in which a process ran.';
+comment on column minute_totals.late is 'Closed orders by their delay. The newest row, and that of the minute before it, are not summed up yet.';
 comment on column minute_totals.paid is 'Paid orders; null: not counted.';
 comment on column minute_totals.parked_messages is 'Messages that waited for an operator, counted once in the minute; null: not counted.';
 comment on column minute_totals.outbox_rows is 'Rows in the outbox, counted with parked_messages.';
-
--- The closes of the last day are copied, so that the curves show the delay before this upgrade, too.
-insert into minute_totals (minute, late, late_max_ms)
-select minute, array_agg(closed order by place), max(late_max_ms)
-from (select minute, place, sum(closed)::bigint as closed, max(late_max_ms) as late_max_ms
-      from process_minutes, unnest(late) with ordinality as bucket (closed, place)
-      group by minute, place) buckets
-group by minute;
 
 -- Each role gets the rights that it has on process_minutes.
 do $$
@@ -51,5 +35,15 @@ begin
 end
 $$;
 
-alter table processes add column paid bigint not null default 0;
-comment on column processes.paid is 'Paid orders that the process has counted since its start.';
+-- Creating the index blocks writes to `orders` until the commit, so it comes last, and only if the table is small. In a larger one,
+-- `overdue migrate` builds it concurrently afterwards. Only a statement that repeats the condition `… is false` can use the index, so that
+-- no plan which was made for few ended orders reads all of them to find one by its ID.
+do $$
+begin
+    if exists (select from pg_class where oid = 'orders'::regclass and relkind in ('r', 'p') and pg_has_role(relowner, 'usage'))
+       and coalesce((select sum(pg_relation_size(relid)) from pg_partition_tree('orders')), pg_relation_size('orders')) < 8 * 1024 * 1024
+    then
+        create index if not exists orders_ended_by_deadline on orders (status, payment_deadline, id) where (status = 'pending') is false;
+    end if;
+end
+$$;

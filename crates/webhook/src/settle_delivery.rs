@@ -75,7 +75,9 @@ impl Dispatcher {
                 (OrderStep::Undelivered, format!("{event}: attempt {made}: {}", failure.why))
             }
         };
-        self.step_log.record(step, Instant::now(), &self.client.endpoint().name, std::iter::once(subject), &detail);
+        // The step is the start of the call, because the endpoint may change the order before it answers.
+        let begun = Instant::now().checked_sub(duration).unwrap_or_else(Instant::now);
+        self.step_log.record(step, begun, &self.client.endpoint().name, std::iter::once(subject), &detail);
     }
 
     /// Closes the circuit breaker after a success. Returns true if it was open.

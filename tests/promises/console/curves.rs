@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use database::Purpose;
-use store::{Count, Processes};
+use store::{Lateness, Processes};
 use tests::{World, eventually};
 
 use super::stage::{Stage, park};
@@ -70,20 +70,50 @@ async fn a_day_and_a_month_sum_up_their_minutes_which_are_kept_for_31_days() {
     world.close().await;
 }
 
+/// The rows without paid orders are as a process of an earlier version writes them.
 #[tokio::test(flavor = "multi_thread")]
-async fn backlogs_are_counted_once_a_minute_and_no_locked_table_stops_heartbeats() {
+async fn the_work_of_a_minute_counts_once_before_and_after_it_is_summed_up() {
     let world = World::bare(&[]).await;
     let client = world.client(1, Purpose::Shop);
-    // The current minute and the next ones are counted already.
-    let counted = "insert into minute_totals (minute, parked_messages, outbox_rows)
-                   select date_trunc('minute', now()) + n * interval '1 minute', 5, 5 from generate_series(0, 9) n";
-    world.execute(counted).await;
-    assert!(store::count_backlogs(&client).await.unwrap() <= Duration::from_mins(1));
-    let minutes = store::totals(&client, Duration::from_mins(1), 0).await.unwrap();
-    assert_eq!((minutes.len(), minutes[0].outbox_rows), (1, Some(Count { number: 5, is_more: false })));
+    let work = |minutes_ago: &str| {
+        format!(
+            "insert into process_minutes (minute, process, late, late_max_ms, paid)
+             select date_trunc('minute', now()) - m * interval '1 minute', gen_random_uuid(), array[n, 1], n, case when m < 20 then 5 end
+             from unnest('{{{minutes_ago}}}'::int[]) m, generate_series(7, 8) n"
+        )
+    };
+    let shown = async || {
+        let mut totals = store::totals(&client, Duration::from_mins(1), 60).await.unwrap();
+        totals.retain(|minute| minute.lateness.count() > 0);
+        let late = Lateness { counts: vec![15, 2], max: Duration::from_millis(8) };
+        assert!(totals.iter().all(|minute| minute.lateness == late), "{totals:?}");
+        totals.iter().map(|minute| minute.paid).collect::<Vec<_>>()
+    };
+    // A process last ran ten minutes ago, when the minutes 11 and 10 were not summed up yet.
+    world.execute(&work("30, 11, 10")).await;
+    assert_eq!(shown().await, [None, Some(10), Some(10)]);
+    let earlier = "insert into minute_totals (minute, late, late_max_ms, outbox_rows)
+                   select minute, case when minute < now() - interval '20 minutes' then '{15, 2}' else '{}' end::bigint[], 8, 5
+                   from process_minutes group by minute";
+    world.execute(&format!("{earlier}; {}", work("2, 1, 0"))).await;
+    let all = [None, Some(10), Some(10), Some(10), Some(10), Some(10)];
+    assert_eq!(shown().await, all);
+    for _ in 0..2 {
+        assert!(store::record_minute(&client).await.unwrap() <= Duration::from_mins(1));
+        assert_eq!(shown().await, all);
+    }
+    world.execute("delete from process_minutes where minute < (select max(minute) - interval '1 minute' from process_minutes)").await;
+    assert_eq!(shown().await, all);
+    assert_eq!(world.number("select count(*) from minute_totals where outbox_rows = 5").await, 3, "backlogs stay");
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_locked_table_does_not_hold_up_the_process_that_counts_it() {
+    let world = World::bare(&[]).await;
     let mut locked = world.pool.begin().await.unwrap();
     sqlx::raw_sql("lock table parked in access exclusive mode").execute(&mut *locked).await.unwrap();
-    let refusal = store::count_backlogs(&client).await.unwrap_err().to_string();
+    let refusal = store::record_minute(&world.client(1, Purpose::Shop)).await.unwrap_err().to_string();
     assert!(refusal.contains("lock timeout"), "{refusal}");
     locked.rollback().await.unwrap();
     world.close().await;

@@ -3,7 +3,7 @@
 use database::Purpose;
 use order::OrderStatus;
 use store::{ListRequest, OrderFilter, PageCursor};
-use tests::{SHOP_KEY, ShopService, World, read, read_by};
+use tests::{Fault, SHOP_KEY, ShopService, World, read, read_by};
 
 use super::stage::Stage;
 
@@ -239,9 +239,14 @@ async fn pending_orders_of_a_shops_service_are_listed_by_that_service() {
     assert_eq!((ids(&first, "overdue"), ids(&first, "list")), (all[..10].to_vec(), vec!["A-closed".to_owned()]));
     assert!(first.contains("19.99 CNY") && first.contains("Orders that Overdue has loaded"), "{first}");
     assert_eq!(walk(&stage, "show=pending").await, all);
-    assert_eq!(walk(&stage, "show=due-1h").await, all[..72]);
+    assert_eq!(walk(&stage, "show=due-1h").await, all[12..72]);
+    let calls = shop.calls("/orders/overdue");
+    assert!(stage.page("/console/orders?show=overdue&after_id=A-1").await.contains("no valid deadline"));
+    assert_eq!(shop.calls("/orders/overdue"), calls, "a damaged link does not reach the service");
+    shop.fails("/orders/load", Fault::Status(503), usize::MAX);
+    assert_eq!(walk(&stage, "show=overdue").await, all[..12], "orders are listed without their amounts");
     assert_eq!(world.number("select count(*) from orders").await, 1, "a list stores nothing");
-    shop.fails("/orders/overdue", tests::Fault::Status(503), usize::MAX);
+    shop.fails("/orders/overdue", Fault::Status(503), usize::MAX);
     let page = stage.page("/console/orders").await;
     assert!(page.contains("Cannot load") && ids(&page, "list") == ["A-closed"], "{page}");
     stage.end().await;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use database::Purpose;
 use store::{ParkedFilter, ParkedTable};
-use tests::{World, eventually};
+use tests::{Proxy, World, eventually};
 use time::OffsetDateTime;
 
 use super::stage::{Stage, park};
@@ -54,6 +54,43 @@ async fn a_message_is_published_before_it_is_received() {
     world.close().await;
 }
 
+/// The worker's confirm is delayed, so the message is in its next queue long before the worker learns that.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_message_is_forwarded_before_it_arrives_and_parked_after_it_was_received() {
+    let mut world = World::new().await;
+    world.stock("tea", 5).await;
+    let (order, foreign) = (world.order("tea", Duration::from_hours(24)).await, world.foreign().await);
+    let mut url = world.amqp_url.clone();
+    let proxy = Proxy::before(&mut url).await;
+    std::mem::swap(&mut world.amqp_url, &mut url);
+    let stage = Stage::with(&world, &["run", "--only", "worker,console"], &[]).await;
+    world.amqp_url = url;
+    stage.process.says("running").await;
+    proxy.delay(Duration::from_millis(400));
+    foreign.due_now(order.id.as_str().as_bytes()).await;
+    eventually("the message waits in a lane", async || {
+        let mut waiting = 0;
+        for queue in ["12h", "1d"] {
+            waiting += foreign.messages(&format!("overdue.v1.delay.{queue}")).await;
+        }
+        waiting == 1
+    })
+    .await;
+    let arrived = database::read_clock(&mut *world.connection().await).await.unwrap();
+    let forwarded = "select count(*) from order_trail where step = 'sent_on'";
+    eventually("the step is stored", async || world.number(forwarded).await == 1).await;
+    assert_eq!(world.number(&format!("{forwarded} and at < '{arrived}'")).await, 1);
+
+    // The timestamp of a parked message has only whole seconds.
+    let parked = "insert into order_trail (subject, step, actor, detail, at) values ('lost', 'came', 'worker', '', '2026-01-01 10:00:00.3Z');
+                  insert into parked (reason, orders, routing_key, body, fingerprint, first_at, last_at)
+                  values ('unknown_order', '{lost}', 'now.payment', '', '', '2026-01-01 10:00:00Z', '2026-01-01 10:00:00.4Z')";
+    world.execute(parked).await;
+    assert_eq!(titles(&stage.page("/console/orders/lost").await, "story"), ["received by a worker", "message parked"]);
+    stage.end().await;
+    world.close().await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_parked_message_is_requeued_before_a_worker_can_receive_it() {
     let world = World::bare(&[]).await;
@@ -95,9 +132,11 @@ async fn each_payment_has_a_row_and_money_under_way_is_a_next_step() {
     ];
     assert_eq!(payments(&page().await), rows);
     let refunding = "Payment second is being refunded (19.99 CNY):";
-    assert_eq!(titles(&page().await, "next"), [format!("{refunding} the refund is requested at alipay.")]);
+    let stuck = "No worker is running, so no refund proceeds.";
+    assert_eq!(titles(&page().await, "next"), [stuck, &format!("{refunding} the refund is requested at alipay.")]);
+    assert!(!titles(&page().await, "story").contains(&"refund succeeded".to_owned()), "accepted money is kept");
     world.execute("update refunds set state = 'processing' where refund_no = 'overdue-2'").await;
-    assert_eq!(titles(&page().await, "next"), [format!("{refunding} alipay is queried until the money has arrived.")]);
+    assert_eq!(titles(&page().await, "next")[1], format!("{refunding} alipay is queried until the money has arrived."));
 
     // The refund succeeds while the page is loaded. The gateway's clock is behind.
     let mut locked = world.pool.begin().await.unwrap();

@@ -7,8 +7,8 @@ use tests::{World, eventually, read};
 
 /// Undoes the migration of the curves.
 const UNDO: &str =
-    "drop table minute_totals; alter table processes drop column paid; drop index orders_ended_by_deadline;
-                    delete from overdue_migrations where version >= 33";
+    "drop table minute_totals; alter table processes drop column paid; alter table process_minutes drop column paid;
+                    drop index orders_ended_by_deadline; delete from overdue_migrations where version >= 33";
 
 /// Returns the definitions of the valid indexes of ended orders, without their names.
 async fn indexes(world: &World) -> Vec<String> {
@@ -63,7 +63,10 @@ async fn the_curves_begin_with_the_closes_and_the_rights_from_before_the_upgrade
                   grant insert, update on process_minutes to pg_monitor";
     world.execute(before).await;
     assert!(world.overdue(&["migrate"]).await.status.success());
-    let totals = store::totals(&world.client(1, Purpose::Shop), Duration::from_mins(1), 60).await.unwrap();
+    let client = world.client(1, Purpose::Shop);
+    store::record_minute(&client).await.unwrap();
+    world.execute("delete from process_minutes").await;
+    let totals = store::totals(&client, Duration::from_mins(1), 60).await.unwrap();
     let late = &totals[0].lateness;
     assert_eq!((late.counts.as_slice(), late.max.as_millis(), totals[0].paid), (&[15, 2][..], 8, None));
     let rights = "select count(*) from unnest('{insert, update, delete}'::text[]) name

@@ -157,7 +157,7 @@ texts! {
     first_page: "First page", "第一页";
     next_page: "Next page", "下一页";
     list_of_parked: "Orders of the newest parked messages, up to {} per reason.", "最新异常消息中的订单，每种原因最多 {} 个。";
-    list_from_service: "Your service has listed these orders: the earliest deadline first, including overdue ones.", "这些订单由商城服务列出：截止时间最早的在前，包括已超时的订单。";
+    list_from_service: "Your service has listed these orders, the earliest deadline first.", "这些订单由商城服务列出，截止时间最早的在前。";
     list_of_loaded: "Orders that Overdue has loaded from your service, usually at their deadline, in the state that they had then.", "Overdue 已从商城服务读取的订单（通常在到期时读取），状态为读取时的状态。";
     list_of_found: "Orders that Overdue has found in your tables, in the state in which it last read them.", "Overdue 在商城数据表中发现的订单，状态为最近一次读取时的状态。";
     list_lacks_index: "Ended orders are not listed, because the table is large and lacks an index for them.", "未列出已结束的订单：数据表较大，且缺少所需索引。";
@@ -202,6 +202,8 @@ texts! {
     next_sweep: "If the timeout message was lost, the sweep closes the order.", "若超时消息丢失，由兜底扫描关闭订单。";
     next_past: "The deadline has passed. {}", "已过支付截止时间。{}";
     next_past_worker: "A worker is closing the order, or the sweep checks it within two minutes.", "worker 正在关闭订单，或由兜底扫描在两分钟内检查。";
+    next_query_at_deadline: "Payment {} at {} is open: the gateway is queried before the order closes.", "支付 {}（{}）尚未完结：关闭订单前先向支付网关查单。";
+    next_no_refunder: "No worker is running, so no refund proceeds.", "没有 worker 在运行，退款不会继续。";
     next_query: "Payment {} at {} is still open: the gateway is queried again.", "支付 {}（{}）仍未完结，将再次查单。";
     next_refund_request: "Payment {} is being refunded ({}): the refund is requested at {}.", "支付 {} 正在退款（{}）：将向 {} 申请退款。";
     next_refund_query: "Payment {} is being refunded ({}): {} is queried until the money has arrived.", "支付 {} 正在退款（{}）：将持续向 {} 查询，直至退款到账。";
@@ -229,6 +231,7 @@ texts! {
     history_pending: "reopened", "重新打开";
     history_refund_recorded: "late payment: refund recorded", "订单结束后收到付款：已登记退款";
     history_refund_succeeded: "refund succeeded", "退款成功";
+    history_resolved: "resolved without a refund by Overdue", "已处理（未由 Overdue 退款）";
     history_trade_not_found: "trade not found at the gateway", "支付网关查无此交易";
     history_timer_armed: "timer armed", "设置定时器";
     history_timer_fired: "timer fired", "定时器已触发";

@@ -1,9 +1,9 @@
 //! The heartbeat of a process: every five seconds it stores its counters and circuit breakers in the database, for the
 //! console and `overdue doctor`. It also reads which open circuit breakers operators want to be probed now.
-//! Once a minute it counts the backlogs for the curves of the console.
+//! Once a minute it records the totals for the curves of the console.
 
 use std::collections::HashMap;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use database::Client;
 use store::{CircuitTarget, HEARTBEAT_EVERY, Heartbeat, Lateness, ProbeRequest, Processes};
@@ -38,9 +38,12 @@ pub(super) struct HeartbeatWriter {
     warnings: Throttle,
     /// True once the database has a row for this process.
     is_stored: bool,
-    /// Start of the next minute whose backlogs are to be counted.
-    next_count: Instant,
+    /// Time from which the totals of a minute are to be recorded again.
+    next_minute: Instant,
 }
+
+/// Pause after a failure to record the totals of a minute. It keeps a slow statement from running all the time.
+const MINUTE_RETRY_DELAY: Duration = Duration::from_secs(25);
 
 impl HeartbeatWriter {
     pub(super) fn new(client: Client, source: HeartbeatSource) -> Self {
@@ -54,7 +57,7 @@ impl HeartbeatWriter {
             probed: HashMap::new(),
             warnings: Throttle::default(),
             is_stored: false,
-            next_count: Instant::now(),
+            next_minute: Instant::now(),
         }
     }
 
@@ -62,7 +65,7 @@ impl HeartbeatWriter {
     pub(super) async fn run(mut self, stop: CancellationToken) {
         loop {
             self.store().await;
-            let pause = async { tokio::join!(self.count_backlogs(), tokio::time::sleep(HEARTBEAT_EVERY)) };
+            let pause = async { tokio::join!(self.record_minute(), tokio::time::sleep(HEARTBEAT_EVERY)) };
             if stop.run_until_cancelled(pause).await.is_none() {
                 break;
             }
@@ -92,15 +95,14 @@ impl HeartbeatWriter {
         }
     }
 
-    async fn count_backlogs(&mut self) {
-        if Instant::now() < self.next_count {
+    async fn record_minute(&mut self) {
+        if Instant::now() < self.next_minute {
             return;
         }
-        match store::count_backlogs(&self.client).await {
-            Ok(rest_of_minute) => self.next_count = Instant::now() + rest_of_minute,
-            // The next heartbeat tries again, and reports an outage. Without the count, a curve has a gap.
-            Err(error) => tracing::debug!(%error, "cannot count the backlogs"),
-        }
+        // The failure is not a warning, because heartbeats report an outage, and the curves show a gap.
+        let recorded = store::record_minute(&self.client).await;
+        let pause = recorded.inspect_err(|error| tracing::debug!(%error, "cannot record the totals of this minute"));
+        self.next_minute = Instant::now() + pause.unwrap_or(MINUTE_RETRY_DELAY);
     }
 
     fn heartbeat(&self, lateness: Lateness) -> Heartbeat {

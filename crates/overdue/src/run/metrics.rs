@@ -61,8 +61,8 @@ impl RoleMetrics {
     }
 
     /// Returns the paid orders that this process counts for the console. A relay counts their events, because these
-    /// also cover payments that the API, a command or the shop has recorded. A watch publishes no events, so its
-    /// workers count the payments that they would record.
+    /// also cover payments through the API, commands and the crate `shop`. A watch publishes no events, so its workers
+    /// count the payments that they would record.
     pub(super) fn paid(&self) -> u64 {
         let found = |worker: &WorkerMetrics| worker.orders(OutcomeKind::Paid) + worker.paid_by_notification.get();
         let watched = self.worker.as_ref().filter(|_| self.is_watching).map_or(0, found);

@@ -2,7 +2,8 @@
 //! `Shop` for the client `ShopService`.
 //!
 //! `requests` builds the items of a call, `shop_service` divides them into requests, `signed_client` sends each
-//! request, and `answers` reads the responses. `verify` tests a service for `overdue shop verify`.
+//! request, and `answers` reads the responses. `order_list` lists pending orders for the console, and `verify` tests a
+//! service for `overdue shop verify`.
 
 mod answers;
 mod call_fault;
@@ -32,6 +33,9 @@ use self::requests::{Item, close_item, pay_item, text};
 pub use self::shop_service::{ShopService, ShopServiceSettings};
 pub use self::verify::verify;
 use crate::shop::{LoadResult, Settled, Shop, Verdicts};
+
+/// Time within which all pending orders of a shop are due in practice.
+const ALL_DUE_WITHIN: Duration = Duration::from_hours(24 * 366);
 
 impl ShopService {
     /// Sends items that close or pay orders. The service applies an item only if the order still matches the item's
@@ -145,9 +149,8 @@ impl Shop for ShopService {
         Ok(Some(OverduePage { ids: items.iter().filter_map(id_of).collect(), next }))
     }
 
-    /// Requests the orders that are due within a year, which are all that a shop has in practice.
     async fn pending(&self) -> Result<Option<Vec<PendingOrder>>, StoreError> {
-        self.due_within(Duration::from_hours(24 * 366)).await
+        self.due_within(ALL_DUE_WITHIN).await
     }
 }
 

@@ -5,50 +5,66 @@ use std::time::Duration;
 
 use order::{Deadline, OrderId, OrderStatus};
 use serde::Deserialize as _;
-use store::{ListedOrder, OrderList, PageCursor, StoreError};
+use store::{ListedOrder, OrderFilter, OrderList, PageCursor, StoreError};
+use tokio::time::timeout;
 
-use super::ShopService;
-use super::contract::OverdueItem;
+use super::contract::{ITEMS_MAX, OverdueItem};
+use super::{ALL_DUE_WITHIN, ShopService};
 use crate::shop::{LoadResult, Shop as _};
 
+/// Maximum wait for the amounts. A list without them is better than none.
+const AMOUNTS_TIMEOUT: Duration = Duration::from_secs(2);
+
 impl ShopService {
-    /// Returns a page of the pending orders that are due within `time` or overdue, the earliest deadline first. `None`
-    /// means that the service cannot list orders.
+    /// Returns a page of the pending orders that match a filter, the earliest deadline first. `None` means that the
+    /// service cannot list orders.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the service fails, or if the deadline in `after` is not a time.
     pub async fn list_pending(
         &self,
-        time: Duration,
+        filter: OrderFilter,
         mut after: Option<PageCursor>,
         orders_max: usize,
     ) -> Result<Option<OrderList>, StoreError> {
-        let before = self.described().await?.clock + time;
+        // The position comes from a URL. If it made the service fail, the sweep's calls might be paused, too.
+        if let Some(Err(error)) = after.as_ref().map(|after| after.deadline.parse::<Deadline>()) {
+            return Err(StoreError::Refused(format!("the page begins at no valid deadline: {error}")));
+        }
+        let now = self.described().await?.clock;
+        // The contract has no lower bound, so overdue orders are skipped here, in pages that are as large as possible.
+        let (from, before, page_max) = match filter {
+            OrderFilter::Overdue => (None, now, orders_max + 1),
+            OrderFilter::DueWithin(time) => (Some(now), now + time, ITEMS_MAX),
+            _ => (None, now + ALL_DUE_WITHIN, orders_max + 1),
+        };
         let mut orders = Vec::new();
         while orders.len() <= orders_max {
-            let wanted = orders_max + 1 - orders.len();
-            let Some((items, next)) = self.page(before, after.as_ref(), wanted).await? else { return Ok(None) };
-            orders.extend(items.iter().filter_map(|item| OverdueItem::deserialize(item).ok()).map(listed));
+            let Some((items, next)) = self.page(before, after.as_ref(), page_max).await? else { return Ok(None) };
+            let page = items.iter().filter_map(|item| OverdueItem::deserialize(item).ok()).map(listed);
+            orders.extend(page.filter(|(order, _)| from.is_none() || order.deadline > from));
             after = next;
             if after.is_none() {
                 break;
             }
         }
         let mut list = OrderList::of(orders, orders_max);
-        self.add_amounts(&mut list.orders).await?;
+        self.add_amounts(&mut list.orders).await;
         Ok(Some(list))
     }
 
     /// Loads the amounts of orders, which the pages of the service lack.
-    async fn add_amounts(&self, orders: &mut [ListedOrder]) -> Result<(), StoreError> {
+    async fn add_amounts(&self, orders: &mut [ListedOrder]) {
         let ids: Vec<OrderId> = orders.iter().filter_map(|order| OrderId::new(&order.id).ok()).collect();
         if ids.is_empty() {
-            return Ok(());
+            return;
         }
-        let (_, mut loaded) = self.load(&ids).await?;
+        let Ok(Ok((_, mut loaded))) = timeout(AMOUNTS_TIMEOUT, self.load(&ids)).await else { return };
         for order in orders {
             if let Some(Ok(LoadResult::Order(found))) = OrderId::new(&order.id).ok().and_then(|id| loaded.remove(&id)) {
                 order.amount = Some(found.amount);
             }
         }
-        Ok(())
     }
 }
 

@@ -96,6 +96,7 @@ pub async fn missing_indexes(client: &Client) -> Result<Vec<Finding>, StoreError
         |index: &str| (is_plain || !index.starts_with("orders")) && !usable.iter().any(|name| name == index);
     let advice = "create it as migrations/ does (`create index concurrently`), or `reindex` it if it is invalid";
     let finding = |(index, consequence)| {
+        let advice = if index == "orders_ended_by_deadline" { "run `overdue migrate`" } else { advice };
         Finding::new(format!("index {index}"), format!("is missing or invalid: {consequence}"), advice)
     };
     Ok(INDEXES.into_iter().filter(|(index, _)| is_missing(index)).map(finding).collect())

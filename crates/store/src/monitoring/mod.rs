@@ -16,4 +16,4 @@ pub use self::operator_actions::{ACTION_DEAD_AFTER, ActionEnd, ActionRow, Action
 pub use self::overview::{COUNT_MAX, Count, Overview, Waiting, overview, waiting_in_outbox};
 pub use self::processes::{HEARTBEAT_EVERY, Heartbeat, ProbeRequest, ProcessRow, Processes, SILENT_AFTER};
 pub use self::step_log::{OrderStep, OrderStepRow, StepLog, StepLogWriter, delete_old_steps, order_steps};
-pub use self::totals::{TOTALS_RETENTION, Totals, count_backlogs, totals};
+pub use self::totals::{TOTALS_RETENTION, Totals, record_minute, totals};

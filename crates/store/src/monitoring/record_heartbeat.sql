@@ -1,6 +1,5 @@
--- Stores a process's heartbeat, and adds what is new since the heartbeat before to the totals of this minute: those of the
--- process, and those of all processes. A heartbeat that arrives twice counts once. Returns the probes that operators have requested in the
--- last minute.
+-- Stores a process's heartbeat, and adds what is new since the heartbeat before to the totals of this minute. A
+-- heartbeat that arrives twice counts once. Returns the probes that operators have requested in the last minute.
 --
 -- $1: ID.
 -- $2: host.
@@ -42,26 +41,15 @@ increase as (
     from (select) one left join before on true
 ),
 minute as (
-    insert into process_minutes as m (minute, process, late, late_max_ms, fired, rescued)
-    select date_trunc('minute', clock_timestamp()), $1::text::uuid, late, $12, fired, rescued
+    insert into process_minutes as m (minute, process, late, late_max_ms, fired, rescued, paid)
+    select date_trunc('minute', clock_timestamp()), $1::text::uuid, late, $12, fired, rescued, paid
     from increase
-    where fired > 0 or rescued > 0 or 0 < any (late)
+    where fired > 0 or rescued > 0 or paid > 0 or 0 < any (late)
     on conflict (minute, process) do update
     set late = array(
             select a + b from unnest(m.late, excluded.late) with ordinality both_of (a, b, place) order by place
         ),
         late_max_ms = greatest(m.late_max_ms, excluded.late_max_ms),
-        fired = m.fired + excluded.fired, rescued = m.rescued + excluded.rescued
-),
-totals as (
-    insert into minute_totals as t (minute, late, late_max_ms, paid)
-    select date_trunc('minute', clock_timestamp()), late, $12, paid
-    from increase
-    where paid > 0 or 0 < any (late)
-    on conflict (minute) do update
-    set late = array(
-            select coalesce(a, 0) + coalesce(b, 0) from unnest(t.late, excluded.late) with ordinality both_of (a, b, place) order by place
-        ),
-        late_max_ms = greatest(t.late_max_ms, excluded.late_max_ms), paid = coalesce(t.paid, 0) + excluded.paid
+        fired = m.fired + excluded.fired, rescued = m.rescued + excluded.rescued, paid = m.paid + excluded.paid
 )
 select kind, name, requested_at from probes where requested_at > clock_timestamp() - interval '1 minute'

@@ -1,5 +1,5 @@
-//! Totals over time, for the curves of the console. The table `minute_totals` has one row per minute. Heartbeats add
-//! closed and paid orders to it (`record_heartbeat.sql`), and `count_backlogs` stores what waits.
+//! Totals over time, for the curves of the console. Heartbeats add the work of each process to `process_minutes`, which
+//! keeps a day. Once a minute, `record_minute` sums that up in `minute_totals`, which has one row per minute.
 
 use std::time::Duration;
 
@@ -41,13 +41,15 @@ pub async fn totals(client: &Client, interval: Duration, count: u32) -> Result<V
     rows.iter().map(totals_of).collect()
 }
 
-/// Counts the parked messages and the rows of the outbox, unless a process has done so in this minute. Returns the time
-/// until the next minute.
-pub async fn count_backlogs(client: &Client) -> Result<Duration, StoreError> {
+/// Counts the parked messages and the rows of the outbox, and sums up past minutes, unless a process has done so in
+/// this minute. Returns the time until the next minute.
+pub async fn record_minute(client: &Client) -> Result<Duration, StoreError> {
     let rest_s = client.transaction(async |transaction| {
         // The limits are short, because the caller's next heartbeat waits meanwhile.
-        transaction.batch_execute("set local lock_timeout = '100ms'; set local statement_timeout = '2s'").await?;
-        transaction.query_one(include_str!("count_backlogs.sql"), &[&bigint(BACKLOG_MAX + 1)]).await?.try_get(0)
+        transaction
+            .batch_execute("set local lock_timeout = '100ms'; set local statement_timeout = '4s'; set local jit = off")
+            .await?;
+        transaction.query_one(include_str!("record_minute.sql"), &[&bigint(BACKLOG_MAX + 1)]).await?.try_get(0)
     });
     Ok(seconds(rest_s.await?))
 }

@@ -1,8 +1,16 @@
--- Sums `minute_totals` per interval. $1: length of an interval in seconds. $2: number of intervals before the current one.
-with minutes as (
+-- Returns totals per interval. $1: length of an interval in seconds. $2: number of intervals before the current one.
+with bounds as (
+    select to_timestamp((floor(date_part('epoch', statement_timestamp()) / $1) - $2) * $1) as first,
+           (select max(minute) - interval '1 minute' from minute_totals where minute <= statement_timestamp()) as first_unsummed
+),
+minutes as (
     select floor(date_part('epoch', minute) / $1) * $1 as start_s, *
-    from minute_totals
-    where minute between to_timestamp((floor(date_part('epoch', statement_timestamp()) / $1) - $2) * $1) and statement_timestamp()
+    from (select minute, late, late_max_ms, paid, parked_messages, outbox_rows from minute_totals
+          where minute between (select first from bounds) and statement_timestamp()
+          union all
+          -- record_minute.sql has not summed up these minutes yet.
+          select minute, late, late_max_ms, paid, null, null from process_minutes
+          where minute between (select greatest(first, first_unsummed) from bounds) and statement_timestamp()) each_one
 ),
 sums as (
     select start_s, max(late_max_ms) as late_max_ms, sum(paid)::bigint as paid,

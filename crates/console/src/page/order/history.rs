@@ -1,7 +1,7 @@
 //! The history on an order's page. It merges the order's timeline (log, refunds, timers), its payments, operators'
 //! actions, parked messages, and the trail: the steps that relay, worker and webhooks have recorded in the step log.
 
-use store::{ActionRow, ParkedEntry};
+use store::{ActionRow, ParkedEntry, RefundRecord};
 use time::OffsetDateTime;
 
 use super::records::OrderRecords;
@@ -29,7 +29,12 @@ pub(super) fn history(records: &OrderRecords, l: &Layout) -> Vec<HistoryEntry> {
             entry.operator.as_ref().map_or_else(|| entry.actor.clone(), |name| format!("{} · {name}", entry.actor));
         let (title, tone) = timeline_title(&entry.what, t);
         let detail = if entry.detail == entry.what { "" } else { &entry.detail };
-        entries.push(HistoryEntry::new(entry.at, title, detail, &actor, tone));
+        // The timeline calls every end of a refund a success, also if an operator has kept the money.
+        let is_its_end = |refund: &&RefundRecord| entry.what == "refund succeeded" && refund.refund_no == entry.detail;
+        entries.push(match records.refunds.iter().find(is_its_end).and_then(|refund| refund.problem.as_ref()) {
+            Some(how) => HistoryEntry::new(entry.at, t.history_resolved, &format!("{detail}: {how}"), "", "plain"),
+            None => HistoryEntry::new(entry.at, title, detail, &actor, tone),
+        });
     }
     // `prepay` is `none` as long as the gateway has not been called to create the trade.
     let payments = records.order.iter().flat_map(|order| &order.payments);
@@ -66,7 +71,10 @@ fn action_entry(row: &ActionRow, l: &Layout) -> HistoryEntry {
 fn parked_entries(row: &ParkedEntry, l: &Layout) -> Vec<HistoryEntry> {
     let href = Some(l.link(&format!("/console/parked/{}", row.id)));
     let detail = row.detail.as_deref().map(|detail| format!(": {detail}")).unwrap_or_default();
-    let parked = HistoryEntry::new(row.first_at, l.t.history_parked, &format!("{}{detail}", row.reason), "", "bad");
+    // `first_at` is the timestamp of the message, which has only whole seconds, and so may precede the steps that led to
+    // it. `last_at` is exact, but moves if the message is parked again.
+    let at = row.last_at.min(row.first_at.saturating_add(time::Duration::SECOND));
+    let parked = HistoryEntry::new(at, l.t.history_parked, &format!("{}{detail}", row.reason), "", "bad");
     let mut entries = vec![HistoryEntry { href: href.clone(), ..parked }];
     // A message in the state `held` is still waiting for an operator.
     if let Some(at) = row.changed_at.filter(|_| row.state != "held") {

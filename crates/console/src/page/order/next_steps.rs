@@ -1,8 +1,12 @@
 //! The prediction on an order's page of what happens to it next. The trail (`records.steps`) is the past: steps that
 //! processes have recorded, such as `relayed` (published by the relay) and `sent_on` (published again by a worker).
 
+#[cfg(test)]
+mod tests;
+
 use order::{Deadline, Hop, Lanes, TimerState};
-use shop::OrderView;
+use shop::{OrderView, PaymentView};
+use store::RefundRecord;
 use time::OffsetDateTime;
 
 use super::records::OrderRecords;
@@ -46,32 +50,13 @@ pub(super) fn next_steps(
         let text = fill(t.next_parked, &[&row.id, &row.reason]);
         steps.push(NextStep { at: None, text, href: Some(format!("/console/parked/{}", row.id)) });
     }
-    match &records.order {
-        Some(order) if order.status == "pending" => steps.extend(pending_steps(order, records, roles, lanes, now, t)),
-        Some(order) => {
-            for payment in order.payments.iter().filter(|payment| payment.state == "open") {
-                let text = fill(t.next_query, &[&payment.trade_no, &payment.gateway]);
-                steps.push(NextStep { at: Some(payment.ask_at.max(now)), text, href: None });
-            }
-        }
-        None => {}
-    }
-    for refund in &records.refunds {
-        match refund.state.as_str() {
-            "succeeded" => {}
-            "needs_person" => {
-                let text = fill(t.next_refund_operator, &[&refund.refund_no]);
-                steps.push(NextStep { at: None, text, href: Some("/console/refunds".to_owned()) });
-            }
-            state => {
-                let amount = refund.amount_minor.zip(refund.currency.as_ref());
-                let amount = amount.map_or(t.not_known.to_owned(), |(minor, currency)| money(minor, currency));
-                let text = if state == "requested" { t.next_refund_request } else { t.next_refund_query };
-                let text = fill(text, &[&refund.trade_no, &amount, &refund.gateway]);
-                steps.push(NextStep { at: Some(refund.next_attempt_at.max(now)), text, href: None });
-            }
+    if let Some(order) = &records.order {
+        steps.extend(payment_steps(order, now, t));
+        if order.status == "pending" {
+            steps.extend(pending_steps(order, records, roles, lanes, now, t));
         }
     }
+    steps.extend(refund_steps(&records.refunds, roles, t));
     for timer in records.timers.iter().filter(|timer| timer.state == TimerState::Armed) {
         steps.push(NextStep { at: Some(timer.due_at), text: fill(t.next_timer, &[&timer.id]), href: None });
     }
@@ -97,6 +82,45 @@ fn outbox_steps((timeouts, events): (i64, i64), roles: RunningRoles, t: &Texts) 
             text: t.next_no_relay.to_owned(),
             href: Some("/console/processes".to_owned()),
         });
+    }
+    steps
+}
+
+/// Returns a step for each trade that may still bring money.
+fn payment_steps(order: &OrderView, now: OffsetDateTime, t: &Texts) -> Vec<NextStep> {
+    let step = |payment: &PaymentView| {
+        let (at, text) = match order.status.as_str() {
+            // The gateway was never called for this trade, so it is not queried.
+            "pending" if payment.prepay == "none" => return None,
+            "pending" => (Some(order.payment_deadline).filter(|due| *due > now), t.next_query_at_deadline),
+            _ => (Some(payment.ask_at.max(now)), t.next_query),
+        };
+        Some(NextStep { at, text: fill(text, &[&payment.trade_no, &payment.gateway]), href: None })
+    };
+    order.payments.iter().filter(|payment| payment.state == "open").filter_map(step).collect()
+}
+
+/// Returns a step for each refund that has not ended.
+fn refund_steps(refunds: &[RefundRecord], roles: RunningRoles, t: &Texts) -> Vec<NextStep> {
+    let step = |refund: &RefundRecord| {
+        let text = match refund.state.as_str() {
+            "succeeded" => return None,
+            "needs_person" => {
+                let text = fill(t.next_refund_operator, &[&refund.refund_no]);
+                return Some(NextStep { at: None, text, href: Some("/console/refunds".to_owned()) });
+            }
+            "requested" => t.next_refund_request,
+            _ => t.next_refund_query,
+        };
+        let amount = refund.amount_minor.zip(refund.currency.as_ref());
+        let amount = amount.map_or(t.not_known.to_owned(), |(minor, currency)| money(minor, currency));
+        let text = fill(text, &[&refund.trade_no, &amount, &refund.gateway]);
+        Some(NextStep { at: Some(refund.next_attempt_at), text, href: None })
+    };
+    let mut steps: Vec<NextStep> = refunds.iter().filter_map(step).collect();
+    if roles.worker == Some(false) && steps.iter().any(|step| step.at.is_some()) {
+        let href = Some("/console/processes".to_owned());
+        steps.push(NextStep { at: None, text: t.next_no_refunder.to_owned(), href });
     }
     steps
 }
@@ -158,74 +182,4 @@ fn hops(mut at: OffsetDateTime, due: OffsetDateTime, lanes: &Lanes) -> Vec<(Offs
         hops.push((at, None));
     }
     hops
-}
-
-#[cfg(test)]
-mod tests {
-    use std::time::Duration;
-
-    use super::*;
-    use crate::text::EN;
-
-    const RUNNING: RunningRoles = RunningRoles { relay: Some(true), worker: Some(true) };
-
-    fn at(s: u64) -> OffsetDateTime {
-        OffsetDateTime::UNIX_EPOCH + Duration::from_secs(1_700_000_000 + s)
-    }
-
-    fn order(status: &str, due_in_s: u64) -> OrderRecords {
-        let order = OrderView {
-            id: order::OrderId::new("A-1").unwrap(),
-            status: status.to_owned(),
-            amount_minor: 1,
-            currency: "CNY".to_owned(),
-            payment_deadline: at(due_in_s),
-            has_deadline: true,
-            overdue: false,
-            created_at: at(0),
-            paid_at: None,
-            closed_at: None,
-            transaction_id: None,
-            payments: Vec::new(),
-            items: Vec::new(),
-            log: Vec::new(),
-        };
-        OrderRecords { order: Some(order), ..OrderRecords::default() }
-    }
-
-    /// Returns the steps with their times in seconds after `at(0)`.
-    fn steps(records: &OrderRecords, roles: RunningRoles, now: OffsetDateTime) -> Vec<(Option<i64>, String)> {
-        let steps = next_steps(records, roles, &Lanes::standard(&[]), now, &EN).into_iter();
-        steps.map(|step| (step.at.map(|at| at.unix_timestamp() - 1_700_000_000), step.text)).collect()
-    }
-
-    #[test]
-    fn a_pending_order_passes_its_lanes_and_is_then_due() {
-        let order = order("pending", 1_800);
-        let steps_at_start = steps(&order, RUNNING, at(1));
-        let last: Vec<&str> = steps_at_start.iter().rev().take(3).map(|(_, text)| text.as_str()).collect();
-        assert_eq!(last, [EN.next_sweep, EN.next_due, EN.next_lane]);
-        let times: Vec<i64> = steps_at_start.iter().filter_map(|(at, _)| *at).collect();
-        assert!(times.is_sorted() && times.iter().all(|at| *at > 1), "{steps_at_start:?}");
-        let received = steps_at_start.iter().find(|(_, text)| text == EN.next_lane).unwrap().0.unwrap();
-        assert!((1_780..1_800).contains(&received), "a worker receives it some seconds early: {received}");
-        assert_eq!(steps(&order, RUNNING, at(1_799)).len(), 2, "the worker holds it");
-    }
-
-    #[test]
-    fn steps_that_wait_for_a_process_come_first() {
-        let in_outbox = OrderRecords { in_outbox: (1, 2), ..order("pending", 10) };
-        let waiting = steps(&in_outbox, RunningRoles { relay: Some(false), ..RUNNING }, at(1));
-        assert!(
-            waiting[0].1 == EN.next_outbox && waiting[1].1.contains("2 events") && waiting[2].1 == EN.next_no_relay,
-            "{waiting:?}"
-        );
-        let overdue = steps(&order("pending", 10), RunningRoles { worker: Some(false), ..RUNNING }, at(20));
-        assert!(overdue[0].1.contains(EN.next_past_worker) && overdue[1].1 == EN.next_no_worker, "{overdue:?}");
-    }
-
-    #[test]
-    fn a_closed_order_has_no_next_steps() {
-        assert_eq!(steps(&order("closed", 10), RUNNING, at(20)), [(None, EN.next_nothing.to_owned())]);
-    }
 }

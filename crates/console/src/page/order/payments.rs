@@ -91,6 +91,8 @@ fn of_refund(refund: &RefundRecord, t: &Texts) -> PaymentRow {
         transaction_id: refund.transaction_id.clone(),
         state,
         tone,
-        since: refund.succeeded_at.map_or((refund.created_at, t.payment_recorded), |at| (at, state)),
+        since: refund
+            .succeeded_at
+            .map_or((refund.created_at, t.payment_recorded), |at| (at.max(refund.created_at), state)),
     }
 }
