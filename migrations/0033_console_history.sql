@@ -15,7 +15,7 @@ create table minute_totals (
     outbox_rows     bigint
 );
 comment on table minute_totals is 'Backlogs, and sums of process_minutes, for each minute of the last 31 days in which a process ran.';
-comment on column minute_totals.late is 'Closed orders by their delay. The newest row, and that of the minute before it, are not summed up yet.';
+comment on column minute_totals.late is 'Closed orders by their delay. The last two minutes up to the newest row are not summed up yet.';
 comment on column minute_totals.paid is 'Paid orders; null: not counted.';
 comment on column minute_totals.parked_messages is 'Messages that waited for an operator, counted once in the minute; null: not counted.';
 comment on column minute_totals.outbox_rows is 'Rows in the outbox, counted with parked_messages.';
@@ -36,12 +36,12 @@ end
 $$;
 
 -- Creating the index blocks writes to `orders` until the commit, so it comes last, and only if the table is small. In a larger one,
--- `overdue migrate` builds it concurrently afterwards. Only a statement that repeats the condition `… is false` can use the index, so that
+-- `overdue migrate` builds it concurrently afterwards. Only a statement that repeats the condition `is false` can use the index, so that
 -- no plan which was made for few ended orders reads all of them to find one by its ID.
 do $$
 begin
     if exists (select from pg_class where oid = 'orders'::regclass and relkind in ('r', 'p') and pg_has_role(relowner, 'usage'))
-       and coalesce((select sum(pg_relation_size(relid)) from pg_partition_tree('orders')), pg_relation_size('orders')) < 8 * 1024 * 1024
+       and coalesce((select sum(pg_relation_size(relid)) from pg_partition_tree('orders')), pg_relation_size('orders')) < 8e6
     then
         create index if not exists orders_ended_by_deadline on orders (status, payment_deadline, id) where (status = 'pending') is false;
     end if;

@@ -1,4 +1,4 @@
-//! An upgrade gives the console its index of ended orders without blocking writes, and keeps the closes of the last day.
+//! An upgrade builds the index of ended orders without blocking writes, and keeps the closes of the last day.
 
 use std::time::Duration;
 

@@ -26,8 +26,8 @@ heartbeat as (
     values ($1::text::uuid, $2, $3, $4, $5, $6, $7, $8, $9::text::jsonb, $10::text::jsonb, $11, $13, $14, $16)
     on conflict (id) do update
     set seen_at = clock_timestamp(), roles = excluded.roles, sweep_leader = excluded.sweep_leader, held_orders = excluded.held_orders,
-        counters = excluded.counters, circuits = excluded.circuits, late = excluded.late, fired = excluded.fired, rescued = excluded.rescued,
-        paid = excluded.paid
+        counters = excluded.counters, circuits = excluded.circuits, late = excluded.late, fired = excluded.fired,
+        rescued = excluded.rescued, paid = excluded.paid
 ),
 -- $11, $13, $14 and $16 count since the start of the process, so the stored values are subtracted. Without a stored row, a first heartbeat
 -- counts in full, and a later one adds nothing, because its earlier work is already in the totals.

@@ -1,5 +1,5 @@
-//! Orders: the interface [`OrderStore`], its implementation in PostgreSQL (`postgres`), and what surrounds them, such as
-//! the registered location of the orders, the check of a shop's own tables, repairs of stock, the deletion of old
+//! Orders: the interface [`OrderStore`], its implementation in PostgreSQL (`postgres`), and what surrounds them, such
+//! as the registered location of the orders, the check of a shop's own tables, repairs of stock, the deletion of old
 //! orders, the console's lists, and the lock by which one process leads the sweep.
 //!
 //! Begin with `order_store.rs`, then read `postgres/mod.rs`.

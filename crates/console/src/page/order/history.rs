@@ -71,8 +71,8 @@ fn action_entry(row: &ActionRow, l: &Layout) -> HistoryEntry {
 fn parked_entries(row: &ParkedEntry, l: &Layout) -> Vec<HistoryEntry> {
     let href = Some(l.link(&format!("/console/parked/{}", row.id)));
     let detail = row.detail.as_deref().map(|detail| format!(": {detail}")).unwrap_or_default();
-    // `first_at` is the timestamp of the message, which has only whole seconds, and so may precede the steps that led to
-    // it. `last_at` is exact, but moves if the message is parked again.
+    // `first_at` is the timestamp of the message, which has only whole seconds, and so may precede the steps that led
+    // to it. `last_at` is exact, but moves if the message is parked again.
     let at = row.last_at.min(row.first_at.saturating_add(time::Duration::SECOND));
     let parked = HistoryEntry::new(at, l.t.history_parked, &format!("{}{detail}", row.reason), "", "bad");
     let mut entries = vec![HistoryEntry { href: href.clone(), ..parked }];
