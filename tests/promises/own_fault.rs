@@ -101,10 +101,11 @@ async fn columns_of_other_types_work_or_are_named_at_the_start() {
              alter table orders drop constraint orders_status_check, drop constraint orders_check, drop constraint orders_check1,
                  drop constraint orders_check2, alter column status drop default;
              drop trigger order_moved on orders; drop trigger order_ended on orders;
-             drop index orders_pending_by_deadline;
+             drop index orders_pending_by_deadline, orders_ended_by_deadline;
              alter table orders alter column status type order_state using status::order_state,
                  alter column status set default 'pending', alter column amount_minor type integer;
              create index orders_pending_by_deadline on orders (payment_deadline, id) where status = 'pending';
+             create index orders_ended_by_deadline on orders (status, payment_deadline, id) where (status = 'pending') is false;
              alter table inventory alter column available type numeric, alter column reserved type numeric;
              alter table order_items alter column quantity type numeric",
         )

@@ -15,10 +15,10 @@ use tokio_util::task::TaskTracker;
 use worker::PassiveClose;
 
 use crate::access::Access;
-use crate::page::curves::TotalsCache;
 use crate::refusal_limiter::RefusalLimiter;
 use crate::report_cache::ReportCache;
 use crate::snapshot::{Queues, Snapshots};
+use crate::totals_cache::TotalsCache;
 
 /// Connections and settings that the console needs from its process.
 pub struct Context {

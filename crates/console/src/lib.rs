@@ -34,6 +34,7 @@ mod samples;
 mod snapshot;
 mod template_helpers;
 mod text;
+mod totals_cache;
 mod users;
 mod users_file;
 

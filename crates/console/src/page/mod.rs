@@ -2,7 +2,7 @@
 
 pub(crate) mod actions;
 pub(crate) mod checks;
-pub(crate) mod curves;
+mod curves;
 pub(crate) mod failure;
 mod flow;
 pub(crate) mod gateways;

@@ -1,7 +1,5 @@
 //! The first page: whether anything is wrong, how orders flow now and over time, and how late they close.
 
-use std::sync::Arc;
-
 use askama::Template;
 use axum::response::Response;
 use store::{Lateness, Totals};
@@ -10,7 +8,7 @@ use time::OffsetDateTime;
 use crate::console::ConsoleState;
 use crate::format::{count, duration, number};
 use crate::layout::{Layout, render};
-use crate::page::curves::{Curves, Period};
+use crate::page::curves::Curves;
 use crate::page::flow::{FlowFacts, FlowPicture};
 use crate::page::problems::{Problem, problems};
 use crate::snapshot::{DatabaseState, MINUTES};
@@ -58,10 +56,7 @@ pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
     let paid_per_second = database.map(|database| paid_per_second(database, l.now));
     let facts = FlowFacts { has_broker, has_remote_orders, closed_per_second, paid_per_second };
     let flow = FlowPicture::new(&l, &problems, &facts);
-    let period = Period::parse(l.request.query.get("period"));
-    let totals = console.totals.get(&console.context.client, &l, period).await;
-    let (loaded, read_at) = totals.last.unwrap_or((Arc::default(), l.now));
-    let curves = Curves::new(&l, period, &loaded, read_at).with_error(totals.error).to_string();
+    let curves = Curves::load(&console, &l).await.to_string();
     render(&NowPage {
         has_data: database.is_some(),
         curves,

@@ -1,15 +1,15 @@
 //! Curves on the first page, drawn as SVG without a script. `period.rs` has the periods that a reader can choose,
-//! `cache.rs` loads their totals, `point.rs` turns these into values, and `chart.rs` computes the drawing with the
-//! scales of `axis.rs`. A table below the charts has every value as text.
+//! `point.rs` turns their totals into values, and `chart.rs` computes the drawing with the scales of `axis.rs`. A
+//! table below the charts has every value as text.
 
 mod axis;
-mod cache;
 mod chart;
 mod period;
 mod point;
 #[cfg(test)]
 mod tests;
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use askama::Template;
@@ -17,10 +17,10 @@ use store::{Count, Totals};
 use time::OffsetDateTime;
 
 use self::axis::Unit;
-pub(crate) use self::cache::TotalsCache;
 use self::chart::{Chart, Series};
-pub(crate) use self::period::Period;
+use self::period::Period;
 use self::point::Point;
+use crate::console::Console;
 use crate::format::{count, duration_in};
 use crate::layout::{Layout, MenuEntry};
 use crate::text::{curves, fill};
@@ -40,8 +40,21 @@ pub(super) struct Curves<'a> {
 }
 
 impl<'a> Curves<'a> {
+    /// Loads and draws the period that the URL names.
+    pub(super) async fn load(console: &Console, l: &'a Layout) -> Self {
+        let (period, database) = (Period::parse(l.request.query.get("period")), &l.snapshot.database);
+        if let (Period::Hour, Some(state)) = (period, database.value()) {
+            return Self::new(l, period, &state.minutes, state.overview.now);
+        }
+        // A database that does not respond is not queried, so that the page does not wait for it.
+        let client = database.outage.is_none().then_some(&console.context.client);
+        let loaded = console.totals.get(client, (period.interval(), period.intervals()), l.now).await;
+        let (totals, read_at) = loaded.last.unwrap_or((Arc::default(), l.now));
+        Self { error: loaded.error, ..Self::new(l, period, &totals, read_at) }
+    }
+
     /// Draws the totals that were read at `read_at`.
-    pub(super) fn new(l: &'a Layout, period: Period, totals: &[Totals], read_at: OffsetDateTime) -> Self {
+    fn new(l: &'a Layout, period: Period, totals: &[Totals], read_at: OffsetDateTime) -> Self {
         let (texts, points) = (curves::texts(l.language()), point::points(period, totals, read_at));
         let chart = |title, unit, series: &[Series]| Chart::new(l, period, &points, title, unit, series);
         let charts = vec![
@@ -51,10 +64,6 @@ impl<'a> Curves<'a> {
             chart(texts.outbox, Unit::Number, &[(texts.outbox, |it| counted(it.outbox_rows))]),
         ];
         Self { l, texts, period, charts, points, error: None }
-    }
-
-    pub(super) fn with_error(self, error: Option<String>) -> Self {
-        Self { error, ..self }
     }
 
     fn periods(&self) -> Vec<MenuEntry> {

@@ -8,8 +8,8 @@ use time::OffsetDateTime;
 use crate::snapshot::MINUTES;
 use crate::text::curves::Texts;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) enum Period {
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Period {
     Hour,
     Day,
     Month,
@@ -19,7 +19,7 @@ impl Period {
     pub(super) const ALL: [Self; 3] = [Self::Hour, Self::Day, Self::Month];
 
     /// Returns the period with this name, or the hour.
-    pub(crate) fn parse(name: &str) -> Self {
+    pub(super) fn parse(name: &str) -> Self {
         Self::ALL.into_iter().find(|period| period.name().eq_ignore_ascii_case(name)).unwrap_or(Self::Hour)
     }
 

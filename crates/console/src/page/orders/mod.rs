@@ -37,7 +37,7 @@ struct OrdersPage {
 }
 
 /// Maximum number of overdue orders above the list.
-const OVERDUE_ROWS: usize = 10;
+const ROWS_ON_TOP: usize = 10;
 
 pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
     // `?order=` opens the page of an order whose ID cannot be part of a path (see `order_path`).
@@ -56,7 +56,7 @@ pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
     let selection = Selection::parse(&l.request.query);
     let overdue = async {
         let is_listed = selection.filter == OrderFilter::Overdue;
-        if is_listed { None } else { Some(source::load(&console, &Selection::OVERDUE, OVERDUE_ROWS).await) }
+        if is_listed { None } else { Some(source::load(&console, &Selection::OVERDUE, ROWS_ON_TOP).await) }
     };
     let (overdue, list) = tokio::join!(overdue, source::load(&console, &selection, ROWS as usize));
     let limit = limit(&console, &l, selection.filter, &list);

@@ -1,7 +1,7 @@
 //! Ranges of deadlines as SQL conditions. Orders that are never due would stand at the top of the latest orders for
 //! ever, so they have ranges of their own, which a list reads last.
 
-use super::OrderFilter;
+use super::order_list::OrderFilter;
 use crate::PageCursor;
 
 /// Deadlines that one statement reads.

@@ -1,0 +1,83 @@
+//! Request for a page of orders, and its result.
+
+use std::time::Duration;
+
+use order::{Money, OrderStatus};
+use time::OffsetDateTime;
+
+use crate::PageCursor;
+
+/// Orders that a list shows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OrderFilter {
+    /// All orders, also those with a status of the shop's own.
+    All,
+    /// Orders with this status.
+    Status(OrderStatus),
+    /// Pending orders whose deadline has passed.
+    Overdue,
+    /// Pending orders whose deadline passes within this time.
+    DueWithin(Duration),
+    /// Orders of the parked messages that wait for an operator, up to [`PARKED_ORDERS_MAX`] per reason.
+    Parked,
+}
+
+/// Request for a page of orders.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ListRequest {
+    /// Orders to list.
+    pub filter: OrderFilter,
+    /// True for descending deadlines. Orders without a deadline come last in both directions.
+    pub is_latest_first: bool,
+    /// End of the previous page. `None` requests the first page.
+    pub after: Option<PageCursor>,
+    /// Maximum number of orders on the page.
+    pub orders_max: usize,
+}
+
+/// Page of orders.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct OrderList {
+    /// Orders of the page.
+    pub orders: Vec<ListedOrder>,
+    /// Start of the next page. `None` means that this is the last page.
+    pub next: Option<PageCursor>,
+    /// True if ended orders are left out, because a large table lacks the index for them.
+    pub lacks_index: bool,
+}
+
+/// Order in a list.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ListedOrder {
+    /// ID as the table has it, which need not be a valid order ID.
+    pub id: String,
+    /// Status as the table has it. `None` means that the table has no such order.
+    pub status: Option<String>,
+    /// Payment deadline. `None` means that the order is never due, or unknown.
+    pub deadline: Option<OffsetDateTime>,
+    /// Amount to be paid, if it is known.
+    pub amount: Option<Money>,
+}
+
+/// Maximum number of orders that are listed for one reason of parking.
+pub const PARKED_ORDERS_MAX: i64 = 2_000;
+
+impl OrderFilter {
+    /// Returns true if the list has only pending orders.
+    #[must_use]
+    pub fn is_pending(self) -> bool {
+        matches!(self, Self::Status(OrderStatus::Pending) | Self::Overdue | Self::DueWithin(_))
+    }
+}
+
+impl OrderList {
+    /// Returns the page with the first `orders_max` of these orders, each of which comes with its position. A further
+    /// order shows that there is a next page.
+    #[must_use]
+    pub fn of(mut orders: Vec<(ListedOrder, PageCursor)>, orders_max: usize) -> Self {
+        let has_more = orders.len() > orders_max;
+        orders.truncate(orders_max);
+        let next = orders.last().filter(|_| has_more).map(|(_, position)| position.clone());
+        Self { orders: orders.into_iter().map(|(order, _)| order).collect(), next, lacks_index: false }
+    }
+}
