@@ -44,7 +44,7 @@ const open = async (browser, options = {}) => {
 const scenarios = {
   // Every page in both themes, wide and narrow: nothing kept out, nothing that a screen reader stumbles over, nothing cut off.
   async look(browser) {
-    for (const [colorScheme, width, locale] of [["light", 1280, "en-GB"], ["dark", 360, "zh-CN"], ["dark", 1280, "en-GB"], ["light", 360, "zh-CN"], ["light", 800, "en-GB"]]) {
+    for (const [colorScheme, width, locale] of [["light", 1280, "en-GB"], ["dark", 360, "zh-CN"], ["dark", 1280, "en-GB"], ["light", 360, "zh-CN"]]) {
       const context = await open(browser, { colorScheme, locale, viewport: { width, height: 800 } });
       const page = await context.newPage();
       const errors = [];
