@@ -50,13 +50,13 @@ async fn assert_lists(world: &World, stage: &Stage, filters: &[(&str, &str)]) {
     }
 }
 
-/// Inserts orders of all statuses. Many share a deadline; the pending ones are due in 2, 30, 600 or 6,000 minutes.
+/// Inserts orders of all statuses. Many share a deadline; the pending ones are due in 20, 30, 600 or 6,000 minutes.
 async fn insert_orders(world: &World, count: u32) {
     let insert = format!(
         "insert into orders (id, status, amount_minor, currency, payment_deadline, paid_at, closed_at)
          select 'order_' || n, status, n, 'CNY',
                 case when n % 50 < 4 then '9000-01-01Z'
-                     when status = 'pending' then now() + (array[2, 30, 600, 6000])[1 + n / 4 % 4] * interval '1 minute' + n % 3 * interval '1 us'
+                     when status = 'pending' then now() + (array[20, 30, 600, 6000])[1 + n / 4 % 4] * interval '1 minute' + n % 3 * interval '1 us'
                      else now() - n / 7 * interval '1 second' end,
                 case status when 'paid' then now() end, case status when 'closed' then now() end
          from generate_series(1, {count}) n,

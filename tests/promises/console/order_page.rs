@@ -37,7 +37,8 @@ async fn a_message_is_published_before_it_is_received() {
     let world = World::new().await;
     world.stock("tea", 5).await;
     let gate = world.gate("delete on outbox").await;
-    let stage = Stage::with(&world, &["run", "--only", "relay,worker,console"], &[]).await;
+    let patient = [("OVERDUE_STATEMENT_TIMEOUT", "2m")];
+    let stage = Stage::with(&world, &["run", "--only", "relay,worker,console"], &patient).await;
     let order = world.order("tea", Duration::from_millis(1)).await;
     world.becomes(&order.id, "closed").await;
     gate.open().await;
@@ -140,11 +141,9 @@ async fn each_payment_has_a_row_and_money_under_way_is_a_next_step() {
 
     // The refund succeeds while the page is loaded. The gateway's clock is behind.
     let mut locked = world.pool.begin().await.unwrap();
-    sqlx::raw_sql("lock table timers in access exclusive mode").execute(&mut *locked).await.unwrap();
+    sqlx::raw_sql("lock table order_trail in access exclusive mode").execute(&mut *locked).await.unwrap();
     let succeed = async {
-        let waits = "select count(*) from pg_stat_activity
-                     where datname = current_database() and wait_event_type = 'Lock' and query not like '%overdue_count%'";
-        eventually("the page has read the history", async || world.number(waits).await > 0).await;
+        eventually("the page has read the timeline", async || world.waiting_for_locks().await > 0).await;
         let update =
             "update refunds set state = 'succeeded', succeeded_at = created_at - interval '1 s', updated_at = now()
                       where refund_no = 'overdue-2'";

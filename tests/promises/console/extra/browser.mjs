@@ -199,7 +199,7 @@ const scenarios = {
   async pictures(browser) {
     const context = await open(browser, { colorScheme: "light", viewport: { width: 1280, height: 800 } });
     const page = await context.newPage();
-    const heights = { overview: 1210, orders: 640, order: 2000 };
+    const heights = { overview: 1236, orders: 640, order: 2000 };
     for (const [name, path] of Object.entries(JSON.parse(process.env.CONSOLE_SHOTS))) {
       await page.goto(`${base}${path}?every=0`);
       await page.locator("h1").waitFor();

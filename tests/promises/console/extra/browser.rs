@@ -6,7 +6,7 @@ use std::time::Duration;
 use console::PAGES;
 use gateway_sim::Simulator;
 use serde_json::json;
-use tests::{World, env, repository, simulator};
+use tests::{World, env, eventually, repository, simulator};
 use tokio::process::Command;
 use tokio::time::timeout;
 
@@ -172,7 +172,8 @@ async fn the_manual_has_its_pictures() {
     }
     let world = World::new().await;
     let (stage, _simulator) = furnished(&world).await;
-    stage.shows("/console", "data-label=\"Closed\">5").await;
+    let paid = "select coalesce(sum(paid), 0)::bigint from process_minutes";
+    eventually("the orders are counted", async || world.number(paid).await == 3).await;
     let shots = json!({ "order": refunded_order(&world).await, "overview": "/console", "orders": "/console/orders" });
     let folder = repository("docs/console");
     let more = [("CONSOLE_SHOTS", shots.to_string()), ("CONSOLE_PICTURES", folder.to_str().unwrap().to_owned())];
