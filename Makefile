@@ -12,9 +12,11 @@ TESTS := RUST_TEST_THREADS=$$(($$(nproc) * 4)) $(LOCAL) $(CARGO) test
 BENCH := scripts/bench
 # Whose servers `make test-servers` takes.
 DEBIAN ?= forky
+# Number of conditions that `make guards` removes.
+SAMPLE ?= $(if $(FILES),all,20)
 
 .DEFAULT_GOAL := help
-.PHONY: help up down status clean env program build release package demo test test-all examples faults fuzz test-schedules test-console test-deploy test-failover test-upgrade test-broker-upgrade test-servers test-rabbitmq-4 bench bench-more bench-alternatives bench-quick check fmt definitions
+.PHONY: help up down status clean env program build release package demo test test-all examples faults fuzz guards test-schedules test-console test-deploy test-failover test-upgrade test-broker-upgrade test-servers test-rabbitmq-4 bench bench-more bench-alternatives bench-quick check fmt definitions
 
 help: ## print this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-20s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -69,6 +71,9 @@ faults: build ## kill, disconnect and fill the servers repeatedly while orders a
 
 fuzz: ## parse random messages for a minute
 	scripts/fuzz 60
+
+guards: ## remove conditions one at a time, and list those that no test misses: twenty, or SAMPLE=all; FILES=timers/ selects files
+	@scripts/guards $(if $(filter-out all,$(SAMPLE)),--sample $(SAMPLE)) $(FILES)
 
 test-schedules: build ## close ten thousand orders with random payments at two gateways while processes are killed
 	OVERDUE_TEST_SCHEDULES=10000 $(TESTS) --test promises -- schedules --nocapture

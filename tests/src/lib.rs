@@ -16,6 +16,7 @@ mod mysql_server;
 mod oddly;
 mod pgbouncer;
 mod process;
+mod provision;
 mod proxy;
 mod receiver;
 mod repository;

@@ -20,7 +20,8 @@ struct Spare {
     broker: String,
     name: String,
     topology: Topology,
-    since: Instant,
+    /// End of its rest.
+    free_at: Instant,
 }
 
 static SPARES: Mutex<VecDeque<Spare>> = Mutex::new(VecDeque::new());
@@ -34,20 +35,30 @@ pub(crate) async fn take(topology: &Topology) -> Option<String> {
     loop {
         let spare = {
             let mut spares = SPARES.lock().unwrap_or_else(PoisonError::into_inner);
-            let fits =
-                |spare: &Spare| spare.broker == broker && spare.topology == *topology && spare.since.elapsed() > REST;
+            let fits = |spare: &Spare| {
+                spare.broker == broker && spare.topology == *topology && spare.free_at <= Instant::now()
+            };
             let place = spares.iter().position(fits)?;
             spares.remove(place)?
         };
         if empty(&spare.name, topology).await == Emptied::Before {
             return Some(spare.name);
         }
-        leave(spare.name, topology.clone());
+        leave(spare.name, topology.clone(), REST);
     }
 }
 
 /// Leaves a virtual host to later tests. Returns false if this test has changed its topology: then it must be deleted.
 pub(crate) async fn give_back(name: &str, topology: &Topology) -> bool {
+    keep(name, topology, REST).await
+}
+
+/// Leaves the virtual host of a process that has ended to the tests of this one. Returns false if it has another topology.
+pub(crate) async fn take_over(name: &str, topology: &Topology) -> bool {
+    keep(name, topology, Duration::ZERO).await
+}
+
+async fn keep(name: &str, topology: &Topology, rest: Duration) -> bool {
     if objects(&management(Method::GET, &["definitions", name], None).await) != objects(&topology.definitions(name)) {
         return false;
     }
@@ -56,12 +67,12 @@ pub(crate) async fn give_back(name: &str, topology: &Topology) -> bool {
         return false;
     }
     empty(name, topology).await;
-    leave(name.to_owned(), topology.clone());
+    leave(name.to_owned(), topology.clone(), rest);
     true
 }
 
-fn leave(name: String, topology: Topology) {
-    let spare = Spare { broker: env("OVERDUE_AMQP_URL"), name, topology, since: Instant::now() };
+fn leave(name: String, topology: Topology, rest: Duration) {
+    let spare = Spare { broker: env("OVERDUE_AMQP_URL"), name, topology, free_at: Instant::now() + rest };
     SPARES.lock().unwrap_or_else(PoisonError::into_inner).push_back(spare);
 }
 

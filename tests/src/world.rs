@@ -10,23 +10,23 @@ use database::{Client, DatabaseUrl, PoolSettings, Purpose, SqlxPool};
 use order::{Deadline, Lane, Lanes, OrderId, Shards};
 use relay::{Relay, RelayMetrics, RelaySettings};
 use reqwest::Method;
-use serde_json::json;
 use shop::{Item, NewOrder, Order, OrderError};
 use sqlx::pool::PoolConnection;
 use sqlx::postgres::{PgConnectOptions, PgPoolOptions, Postgres};
 use sqlx::{AssertSqlSafe, Connection, PgConnection, PgPool, Transaction};
 use store::{Audit, OrderStore, PostgresStore, Refunds, Timers, Trades};
 use tokio::process::Command;
-use tokio::sync::OnceCell;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
-use url::Url;
 use worker::{
     Gateways, Notifications, OutcomeKind, PipelineSettings, Refunder, SharedStore, SharedTimers, Worker, WorkerMetrics,
 };
 
 use crate::process::{NO_GATEWAYS, binary};
-use crate::servers::{install, with_path};
+use crate::provision::{
+    create_database, delete_database, delete_vhost, execute, new_name, new_vhost, prepare_broker, prepare_servers,
+};
+use crate::servers::with_path;
 use crate::{Counted, Foreign, Process, env, eventually, management, vhosts};
 
 /// A virtual host with the topology in it and a database with the schema in it, for one test alone.
@@ -65,11 +65,6 @@ pub struct Gate {
     holder: PgConnection,
 }
 
-/// The database that the others are copied from: the first of this process.
-fn template() -> String {
-    format!("t{}_0", std::process::id())
-}
-
 impl World {
     /// A world with the standard lanes.
     pub async fn new() -> Self {
@@ -79,6 +74,7 @@ impl World {
     /// A world with lanes for these payment timeouts besides the standard ones.
     pub async fn with_timeouts(timeouts: &[&str]) -> Self {
         prepare_servers().await;
+        prepare_broker(&Topology::new(&lanes(&[]))).await;
         let topology = Topology::new(&lanes(timeouts));
         let spare = vhosts::take(&topology).await;
         let is_new = spare.is_none();
@@ -112,10 +108,15 @@ impl World {
         Self::at(new_vhost().await, timeouts).await
     }
 
+    /// A world that has only a database, for tests of statements and functions.
+    pub async fn without_broker() -> Self {
+        prepare_servers().await;
+        Self::at(new_name(), &[]).await
+    }
+
     async fn at(name: String, timeouts: &[&str]) -> Self {
         let amqp_url = with_path(&env("OVERDUE_AMQP_URL"), &name);
-        let mut admin = admin_connection().await;
-        execute(&mut admin, &format!("create database {name} template {}", template())).await;
+        create_database(&name).await;
         let database_url = with_path(&env("OVERDUE_DATABASE_URL"), &name);
         let options = PgConnectOptions::from_str(&database_url).expect("a URL");
         let pool = PgPoolOptions::new().max_connections(8).connect_lazy_with(options);
@@ -138,8 +139,7 @@ impl World {
     /// Deletes the database, and the virtual host unless another test can use it. Worlds of failed tests are deleted by the next run.
     pub async fn close(self) {
         self.pool.close().await;
-        let mut admin = admin_connection().await;
-        delete_database(&mut admin, &self.vhost).await;
+        delete_database(&self.vhost).await;
         let kept = match &self.declared {
             Some(topology) => vhosts::give_back(&self.vhost, topology).await,
             None => false,
@@ -566,76 +566,7 @@ impl Roles {
     }
 }
 
-/// Once for the process: a database to copy from, and the worlds of earlier runs away.
-async fn prepare_servers() {
-    static PREPARED: OnceCell<()> = OnceCell::const_new();
-    install();
-    PREPARED
-        .get_or_init(async || {
-            let mut admin = admin_connection().await;
-            delete_old_worlds(&mut admin).await;
-            execute(&mut admin, &format!("create database {}", template())).await;
-            let template = with_path(&env("OVERDUE_DATABASE_URL"), &template());
-            let mut connection = PgConnection::connect(&template).await.expect("the template");
-            database::migrate(&mut connection).await.expect("the migrations apply");
-            connection.close().await.expect("the template is free to be copied");
-        })
-        .await;
-}
-
-/// Worlds are called after the process that made them; those of processes that are gone may go too. So may those of an earlier process
-/// with the number of this one, which has made none yet.
-async fn delete_old_worlds(admin: &mut PgConnection) {
-    let databases: Vec<String> = sqlx::query_scalar(r"select datname from pg_database where datname ~ '^t\d+_\d+$'")
-        .fetch_all(&mut *admin)
-        .await
-        .expect("databases");
-    let vhosts = management(Method::GET, &["vhosts"], None).await;
-    let vhosts = vhosts.as_array().into_iter().flatten().filter_map(|vhost| vhost["name"].as_str().map(str::to_owned));
-    for name in databases.into_iter().chain(vhosts) {
-        let process =
-            name.strip_prefix('t').and_then(|rest| rest.split_once('_')).map(|(process, _)| process.to_owned());
-        let Some(process) = process.filter(|process| process.bytes().all(|byte| byte.is_ascii_digit())) else {
-            continue;
-        };
-        if process == std::process::id().to_string() || !std::path::Path::new("/proc").join(process).exists() {
-            delete_database(admin, &name).await;
-            delete_vhost(&name).await;
-        }
-    }
-}
-
 fn lanes(timeouts: &[&str]) -> Lanes {
     let lanes: Vec<Lane> = timeouts.iter().map(|text| text.parse().expect("a lane")).collect();
     Lanes::standard(&lanes)
-}
-
-/// Makes an empty virtual host; its name is also that of the world's database.
-async fn new_vhost() -> String {
-    static COUNT: AtomicU32 = AtomicU32::new(1);
-    let name = format!("t{}_{}", std::process::id(), COUNT.fetch_add(1, Ordering::Relaxed));
-    management(Method::PUT, &["vhosts", &name], Some(json!({}))).await;
-    let user = Url::from_str(&env("OVERDUE_AMQP_URL")).expect("a URL").username().to_owned();
-    let all = json!({ "configure": ".*", "write": ".*", "read": ".*" });
-    management(Method::PUT, &["permissions", &name, &user], Some(all)).await;
-    name
-}
-
-async fn delete_database(admin: &mut PgConnection, name: &str) {
-    execute(admin, &format!("drop database if exists {name} with (force)")).await;
-}
-
-async fn delete_vhost(name: &str) {
-    let vhosts = management(Method::GET, &["vhosts"], None).await;
-    if vhosts.as_array().into_iter().flatten().any(|vhost| vhost["name"] == name) {
-        management(Method::DELETE, &["vhosts", name], None).await;
-    }
-}
-
-async fn admin_connection() -> PgConnection {
-    PgConnection::connect(&env("OVERDUE_DATABASE_URL")).await.expect("the database server answers")
-}
-
-async fn execute(connection: &mut PgConnection, statements: &str) {
-    sqlx::raw_sql(AssertSqlSafe(statements)).execute(connection).await.expect(statements);
 }

@@ -1,0 +1,159 @@
+//! Gives a switch to each `and …` of SQL. The functions that are called stand in `switch/switch.sql`.
+
+use std::ops::Range;
+
+use super::sql_tokens::{Token, tokens};
+use crate::guard::Found;
+
+/// Words and signs that end a condition, unless they stand in brackets or in a `case` of its own.
+const ENDS: &str = ") ] , ; $$ and or then else when end as into loop using do on where group order having window \
+                    limit offset for returning union except intersect join cross inner asc desc";
+
+/// Returns the text of the file with switches.
+pub fn with_switches(found: &mut Found) -> String {
+    let whole = 0..found.source.len();
+    Rewrite { found, is_in_string: false }.part(whole)
+}
+
+struct Rewrite<'a, 'b> {
+    found: &'a mut Found<'b>,
+    /// True inside a statement that a function builds as a string.
+    is_in_string: bool,
+}
+
+impl Rewrite<'_, '_> {
+    /// Returns these bytes of the file with switches.
+    fn part(&mut self, part: Range<usize>) -> String {
+        let source = self.found.source;
+        let tokens = tokens(source, part.clone(), if self.is_in_string { "''" } else { "'" });
+        let (mut text, mut copied, mut next) = (String::new(), part.start, 0);
+        // Depths of brackets at which a `between` waits for its `and`.
+        let (mut depth, mut betweens) = (0, Vec::new());
+        while let Some(token) = tokens.get(next) {
+            let mut replacement = None;
+            depth += i32::from(token.is("(")) - i32::from(token.is(")"));
+            if token.is("between") {
+                betweens.push(depth);
+            } else if token.is("and") && betweens.last() == Some(&depth) {
+                betweens.pop();
+            } else if token.is("and") {
+                let mut conditions = Vec::new();
+                while tokens.get(next).is_some_and(|token| token.is("and")) {
+                    let first = next + 1;
+                    next = condition_end(&tokens, first);
+                    conditions.push(tokens[first].bytes.start..tokens[next - 1].bytes.end);
+                }
+                next -= 1;
+                replacement = Some(self.conditions(conditions));
+            } else if !self.is_in_string && is_statement_in_string(token) {
+                let inside = token.bytes.start + 1..token.bytes.end - 1;
+                replacement = Some(format!("'{}'", Rewrite { found: self.found, is_in_string: true }.part(inside)));
+            }
+            if let Some(replacement) = replacement {
+                text += &source[copied..token.bytes.start];
+                text += &replacement;
+                copied = tokens[next].bytes.end;
+            }
+            next += 1;
+        }
+        text + &source[copied..part.end]
+    }
+
+    /// Returns the replacement of `and a and b …`.
+    fn conditions(&mut self, conditions: Vec<Range<usize>>) -> String {
+        let numbered = conditions.into_iter().map(|bytes| (self.found.add(bytes.clone()), self.part(bytes)));
+        let numbered: Vec<_> = numbered.collect();
+        let each = |separator, form: fn(u32, &str) -> String| {
+            numbered.iter().map(|(id, condition)| form(*id, condition)).collect::<Vec<_>>().join(separator)
+        };
+        if self.is_in_string {
+            // `format` counts its placeholders, so a condition must not stand twice.
+            return each(" ", |id, condition| {
+                format!("and (guard_is_gone({id}) or guards_hold(array[{id}], {condition}))")
+            });
+        }
+        let ids = each(", ", |id, _| id.to_string());
+        let probed = each(", ", |_, condition| condition.to_owned());
+        let switched = each(" and ", |id, condition| format!("(guard_is_gone({id}) or {condition})"));
+        format!(
+            "and (case when guards_are_probed(array[{ids}]) then guards_hold(array[{ids}], {probed}) else {switched} end)"
+        )
+    }
+}
+
+/// Returns the index of the first token after the condition that begins at `first`.
+fn condition_end(tokens: &[Token], first: usize) -> usize {
+    let (mut depth, mut is_in_between) = (0, false);
+    for (index, token) in tokens.iter().enumerate().skip(first) {
+        let is_call = tokens.get(index + 1).is_some_and(|next| next.is("("));
+        if token.is("( [ case") {
+            depth += 1;
+        } else if depth > 0 {
+            depth -= i32::from(token.is(") ] end"));
+        } else if token.is("between") || is_in_between {
+            is_in_between = !token.is("and");
+        } else if token.is(ENDS)
+            || token.is("left right full") && !is_call
+            || token.is("from") && !tokens[index - 1].is("distinct")
+        {
+            return index;
+        }
+    }
+    tokens.len()
+}
+
+fn is_statement_in_string(token: &Token) -> bool {
+    ["'select ", "'with ", "'insert into ", "'update ", "'delete from "]
+        .iter()
+        .any(|start| token.text.starts_with(start))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn conditions(source: &str) -> Vec<String> {
+        let mut found = Found::new("a.sql", source);
+        with_switches(&mut found);
+        found.guards.into_iter().map(|guard| guard.text).collect()
+    }
+
+    #[test]
+    fn a_condition_ends_where_the_next_clause_begins() {
+        assert_eq!(
+            conditions("select from a where a and b = 1 and not c or d AND e order by f"),
+            ["b = 1", "not c", "e"]
+        );
+        assert_eq!(conditions("from a join b on c and left(d, 1) = e left join f on g and h"), ["left(d, 1) = e", "h"]);
+        assert_eq!(conditions("select a and b is distinct from c from d"), ["b is distinct from c"]);
+        assert_eq!(
+            conditions("if a and case when b then c else d end then e; end if"),
+            ["case when b then c else d end"]
+        );
+    }
+
+    #[test]
+    fn a_range_a_comment_and_a_text_have_no_guard() {
+        assert_eq!(conditions("where a between b and c and d between e and f -- and g\n"), ["d between e and f"]);
+        assert_eq!(conditions("where a between (select where b and c) and d"), ["c"]);
+        assert_eq!(conditions("raise 'it''s this and that'; select \"a and b\""), [""; 0]);
+    }
+
+    #[test]
+    fn subqueries_and_statements_in_strings_have_guards_of_their_own() {
+        assert_eq!(conditions("where a and exists (select where b and c)"), ["exists (select where b and c)", "c"]);
+        assert_eq!(conditions("execute 'select where a and b = ''x and y'' and c' into d"), ["b = ''x and y''", "c"]);
+    }
+
+    #[test]
+    fn a_guard_keeps_its_number_when_other_lines_change() {
+        let ids = |source| {
+            let mut found = Found::new("a.sql", source);
+            with_switches(&mut found);
+            found.guards.into_iter().map(|guard| guard.id).collect::<Vec<_>>()
+        };
+        let (before, after) = (ids("where a and b and b"), ids("\nwhere a and c and b and b"));
+        assert_ne!(before[0], before[1]);
+        assert_eq!(before, after[1..]);
+    }
+}

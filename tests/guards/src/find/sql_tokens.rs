@@ -1,0 +1,57 @@
+//! Splits SQL and PL/pgSQL into words, strings and signs. Bodies of functions count as code, not as strings.
+
+use std::ops::Range;
+
+/// A word, a string or a sign.
+pub struct Token<'a> {
+    /// Its text, with the quotes of a string.
+    pub text: &'a str,
+    /// Its place in the file.
+    pub bytes: Range<usize>,
+}
+
+impl Token<'_> {
+    /// Returns true if the token is one of these words or signs, which are separated by spaces.
+    pub fn is(&self, words: &str) -> bool {
+        words.split(' ').any(|word| word.eq_ignore_ascii_case(self.text))
+    }
+}
+
+/// Returns the tokens of a part of a file, without its comments. `quote` is `''` if the part stands in a string.
+pub fn tokens<'a>(source: &'a str, part: Range<usize>, quote: &str) -> Vec<Token<'a>> {
+    let (mut tokens, mut at) = (Vec::new(), part.start);
+    while let Some(first) = source[at..part.end].chars().next() {
+        let rest = &source[at..part.end];
+        let length = if rest.starts_with("--") {
+            rest.find('\n').unwrap_or(rest.len())
+        } else if rest.starts_with(quote) {
+            quoted_length(rest, quote)
+        } else if first == '"' {
+            quoted_length(rest, "\"")
+        } else if is_in_word(first) {
+            rest.find(|next| !is_in_word(next)).unwrap_or(rest.len())
+        } else {
+            first.len_utf8()
+        };
+        if !first.is_whitespace() && !rest.starts_with("--") {
+            tokens.push(Token { text: &rest[..length], bytes: at..at + length });
+        }
+        at += length;
+    }
+    tokens
+}
+
+/// A name with dots is one word, so that a column named `end` or `order` is not taken for a keyword.
+fn is_in_word(character: char) -> bool {
+    character.is_alphanumeric() || matches!(character, '_' | '$' | '.')
+}
+
+/// Returns the length of the quoted text at the start, in which a doubled quote stands for itself.
+fn quoted_length(text: &str, quote: &str) -> usize {
+    let mut length = 0;
+    while text[length..].starts_with(quote) {
+        let inside = length + quote.len();
+        length = text[inside..].find(quote).map_or(text.len(), |end| inside + end + quote.len());
+    }
+    length
+}

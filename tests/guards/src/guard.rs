@@ -1,0 +1,86 @@
+//! A condition that can be removed, and the choice of those that a run removes.
+
+use std::ops::Range;
+
+/// Number of a guard. Depends on its file and its text, so that it survives changes of other lines.
+pub type GuardId = u32;
+
+/// Files whose statements close, pay, refund and fire. Each of their guards must be noticed.
+const CRITICAL: &[&str] = &["postgres/settle/", "/release_stock.sql", "store/src/money/", "timers/fire.sql"];
+
+/// Characters of a condition that count for its number. The rest is often a subquery with guards of its own.
+const NAMING_CHARACTERS: usize = 60;
+
+/// A condition in the product.
+#[derive(Clone, Debug)]
+pub struct Guard {
+    /// Its number.
+    pub id: GuardId,
+    /// Path from the root of the repository.
+    pub file: String,
+    /// Line where it begins.
+    pub line: usize,
+    /// Its text, in one line.
+    pub text: String,
+}
+
+impl Guard {
+    /// Returns true if the guard stands in a statement or in a function of the database.
+    pub fn is_sql(&self) -> bool {
+        self.file.ends_with(".sql")
+    }
+
+    /// Returns true if the guard stands in a statement that closes, pays, refunds or fires.
+    pub fn is_critical(&self) -> bool {
+        self.is_sql() && CRITICAL.iter().any(|part| self.file.contains(part))
+    }
+
+    /// Returns the place and the text, as reports print them.
+    pub fn describe(&self) -> String {
+        format!("{}:{}  {}", self.file, self.line, self.text.chars().take(110).collect::<String>())
+    }
+}
+
+/// Collects the guards of one file.
+pub struct Found<'a> {
+    file: &'a str,
+    /// Text of the file.
+    pub source: &'a str,
+    /// The guards so far.
+    pub guards: Vec<Guard>,
+}
+
+impl<'a> Found<'a> {
+    /// Begins a file.
+    pub fn new(file: &'a str, source: &'a str) -> Self {
+        Self { file, source, guards: Vec::new() }
+    }
+
+    /// Adds the condition at these bytes, and returns its number.
+    pub fn add(&mut self, bytes: Range<usize>) -> GuardId {
+        let name = |text: &str| text.chars().take(NAMING_CHARACTERS).collect::<String>();
+        let text = self.source[bytes.clone()].split_whitespace().collect::<Vec<_>>().join(" ");
+        let equal_before = self.guards.iter().filter(|guard| name(&guard.text) == name(&text)).count();
+        // The number must fit into an `integer` of PostgreSQL.
+        let id = crc32fast::hash(format!("{} {} {equal_before}", self.file, name(&text)).as_bytes()) >> 1;
+        let line = self.source[..bytes.start].matches('\n').count() + 1;
+        self.guards.push(Guard { id, file: self.file.to_owned(), line, text });
+        id
+    }
+}
+
+/// Returns at most `count` guards, chosen at random. With one seed, a guard that is added or removed changes at most
+/// one other choice.
+pub fn draw(mut guards: Vec<Guard>, count: usize, seed: u32) -> Vec<Guard> {
+    guards.sort_by_key(|guard| shuffled(guard.id, seed));
+    guards.truncate(count);
+    guards
+}
+
+/// Mixes the bits of a number and a seed, as the finaliser of MurmurHash3 does.
+fn shuffled(id: GuardId, seed: u32) -> u32 {
+    let mut bits = id ^ seed.wrapping_mul(0x9e37_79b9);
+    bits = (bits ^ (bits >> 16)).wrapping_mul(0x85eb_ca6b);
+    bits = (bits ^ (bits >> 13)).wrapping_mul(0xc2b2_ae35);
+    bits ^ (bits >> 16)
+}

@@ -1,0 +1,108 @@
+//! What earlier runs found out. Stored after each step, so that a run goes on where the last one stopped.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::Path;
+
+use anyhow::Result;
+use serde::{Deserialize, Serialize};
+
+use crate::guard::{Guard, GuardId};
+use crate::tree::Test;
+
+/// Results of probes and trials.
+#[derive(Default, Deserialize, Serialize)]
+pub struct Knowledge {
+    /// Probes by the name of their test.
+    pub probes: BTreeMap<String, Probe>,
+    /// Trials by their guard.
+    pub trials: BTreeMap<GuardId, Trials>,
+    /// Number of the current run.
+    pub run: u32,
+}
+
+/// What the guards did during a test.
+#[derive(Deserialize, Serialize)]
+pub struct Probe {
+    /// Checksum of the test's file.
+    pub checksum: u32,
+    /// Run in which it was probed.
+    pub run: u32,
+    /// Duration of the test; none if it fails although no guard is gone, so that it proves nothing.
+    pub seconds: Option<f64>,
+    /// True if it fails while guards are probed, and only then. Such a test often counts the rows that a statement reads.
+    pub is_sensitive: bool,
+    /// Guards whose code ran.
+    pub reached: BTreeSet<GuardId>,
+    /// Guards that changed the value of their condition.
+    pub decided: BTreeSet<GuardId>,
+}
+
+/// The tests that ran without a guard.
+#[derive(Default, Deserialize, Serialize)]
+pub struct Trials {
+    /// Run in which the guard was first seen. Earlier probes know nothing of it.
+    pub first_run: u32,
+    /// Tests that passed.
+    pub passed: BTreeSet<String>,
+    /// The test that failed.
+    pub noticed_by: Option<String>,
+    /// Checksum of the code with which it failed.
+    pub checksum: u32,
+}
+
+impl Knowledge {
+    /// Reads the file, and forgets what it says about tests that have changed or were broken. A missing or damaged file
+    /// counts as empty.
+    pub fn load(file: &Path, guards: &[Guard], tests: &[Test]) -> Self {
+        let text = fs::read(file).unwrap_or_default();
+        let mut known: Self = serde_json::from_slice(&text).unwrap_or_default();
+        known.run += 1;
+        known
+            .probes
+            .retain(|name, probe| tests.iter().any(|test| test.name == *name && test.checksum == probe.checksum));
+        known.probes.retain(|_, probe| probe.seconds.is_some());
+        known.trials.retain(|id, _| guards.iter().any(|guard| guard.id == *id));
+        for guard in guards {
+            let trials = known.trials.entry(guard.id).or_insert(Trials { first_run: known.run, ..Trials::default() });
+            trials.passed.retain(|name| known.probes.contains_key(name));
+        }
+        known
+    }
+
+    /// Replaces the file in one step.
+    pub fn store(&self, file: &Path) -> Result<()> {
+        let new = file.with_extension("new");
+        fs::write(&new, serde_json::to_vec(self)?)?;
+        Ok(fs::rename(new, file)?)
+    }
+
+    /// Returns the test that notices the guard in the code with this checksum.
+    pub fn noticed_by(&self, guard: &Guard, checksum: u32) -> Option<&str> {
+        let trials = &self.trials[&guard.id];
+        trials.noticed_by.as_deref().filter(|_| trials.checksum == checksum)
+    }
+
+    /// Returns the test that is most likely to notice the guard at little cost, of those that were not tried yet.
+    pub fn best_candidate(&self, guard: &Guard) -> Option<&str> {
+        let trials = &self.trials[&guard.id];
+        let cost = |(name, probe): (&String, &Probe)| {
+            let seconds = probe.seconds.filter(|_| !trials.passed.contains(name))?;
+            if trials.noticed_by.as_ref() == Some(name) {
+                return Some(0.0);
+            }
+            // Tests of one file tend to be blind in the same way.
+            let module = name.rsplit_once("::").map_or("", |(module, _)| module);
+            let passed_beside = trials.passed.iter().filter(|passed| passed.starts_with(module)).count();
+            // A test in which few guards decide is probably about them.
+            let cost = (seconds + 1.0) * (probe.decided.len() as f64 + 10.0) * (passed_beside as f64 + 1.0);
+            if probe.decided.contains(&guard.id) {
+                Some(cost)
+            } else {
+                (probe.is_sensitive && guard.is_sql() && probe.reached.contains(&guard.id)).then_some(10.0 * cost)
+            }
+        };
+        let costs = self.probes.iter().filter_map(|test| Some((cost(test)?, test.0.as_str())));
+        costs.min_by(|a, b| a.0.total_cmp(&b.0)).map(|(_, name)| name)
+    }
+}

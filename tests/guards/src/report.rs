@@ -1,0 +1,67 @@
+//! Prints the guards that no test noticed, and the score.
+
+use std::fmt::Write as _;
+
+use crate::guard::Guard;
+use crate::knowledge::Knowledge;
+
+/// Guards in a hundred that must be noticed.
+const SCORE_MIN: usize = 95;
+
+/// The result of a run.
+pub struct Report<'a> {
+    /// Each guard with the test that noticed it.
+    results: Vec<(&'a Guard, Option<&'a str>)>,
+    known: &'a Knowledge,
+}
+
+impl<'a> Report<'a> {
+    /// Collects the results for the code with this checksum.
+    pub fn new(guards: &'a [Guard], known: &'a Knowledge, checksum: u32) -> Self {
+        let mut results: Vec<_> = guards.iter().map(|guard| (guard, known.noticed_by(guard, checksum))).collect();
+        results.sort_by_key(|(guard, _)| (&guard.file, guard.line));
+        Self { results, known }
+    }
+
+    /// Returns true if the score is high enough, and all guards of the critical statements were noticed.
+    pub fn has_passed(&self) -> bool {
+        let ((noticed, all), critical) = (self.count(|_| true), self.count(Guard::is_critical));
+        100 * noticed >= SCORE_MIN * all && critical.0 == critical.1
+    }
+
+    /// Returns the guards that were not noticed, and the score.
+    pub fn summary(&self) -> String {
+        let mut text = String::new();
+        for (guard, _) in self.results.iter().filter(|(_, test)| test.is_none()) {
+            let why = match self.known.trials[&guard.id].passed.len() {
+                0 => "no test has a case in which it decides".to_owned(),
+                count => format!("tests that pass without it: {count}"),
+            };
+            let _ = writeln!(text, "not noticed: {}\n             {why}", guard.describe());
+        }
+        let kinds = [
+            ("in SQL", self.count(Guard::is_sql)),
+            ("of these in the statements that close, pay, refund and fire", self.count(Guard::is_critical)),
+            ("in Rust", self.count(|guard| !guard.is_sql())),
+        ];
+        for (kind, (noticed, all)) in kinds.into_iter().filter(|(_, (_, all))| *all > 0) {
+            let _ = writeln!(text, "{noticed:>4} of {all:<4} {kind}");
+        }
+        let (noticed, all) = self.count(|_| true);
+        text + &format!("{noticed} of {all} guards noticed: {} of 100\n", 100 * noticed / all.max(1))
+    }
+
+    /// Returns all guards, each with the test that noticed it.
+    pub fn details(&self) -> String {
+        let line = |(guard, test): &(&Guard, Option<&str>)| {
+            format!("{}\n    {}\n", guard.describe(), test.unwrap_or("NOT NOTICED"))
+        };
+        self.results.iter().map(line).collect()
+    }
+
+    /// Counts the guards of a kind: those that were noticed, and all.
+    fn count(&self, is_of_kind: impl Fn(&Guard) -> bool) -> (usize, usize) {
+        let of_kind = self.results.iter().filter(|(guard, _)| is_of_kind(guard));
+        (of_kind.clone().filter(|(_, test)| test.is_some()).count(), of_kind.count())
+    }
+}

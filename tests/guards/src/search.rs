@@ -1,0 +1,136 @@
+//! Looks for a test that fails without each guard.
+//!
+//! A test can only notice a guard that decides something while it runs. Each test is therefore probed once, and a guard
+//! is tried only with the tests in which it decided.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use anyhow::Result;
+
+use crate::guard::Guard;
+use crate::knowledge::{Knowledge, Probe};
+use crate::slot::{Slot, Switches, side_by_side};
+use crate::tree::{Test, Tree};
+
+/// Tests that may pass without a guard before it counts as not noticed. A changed test is tried again.
+const TRIALS_MAX: usize = 12;
+/// The same while better tests may still be found.
+const EARLY_TRIALS_MAX: usize = 4;
+/// Tests that are probed before the next trials, for each guard that is left. A sample then needs only some of the tests.
+const PROBES_PER_GUARD: usize = 10;
+const PROBES_MIN: usize = 100;
+/// Time limit of a test whose duration is unknown.
+const FIRST_LIMIT_S: f64 = 90.0;
+
+/// A search in a built copy of the repository.
+pub struct Search<'a> {
+    /// The copy.
+    pub tree: &'a Tree,
+    /// Its tests.
+    pub tests: &'a [Test],
+    /// Folder of the slots.
+    pub slots: &'a Path,
+    /// File of the results.
+    pub file: &'a Path,
+    /// The results.
+    pub known: Mutex<Knowledge>,
+}
+
+impl Search<'_> {
+    /// Probes tests and tries guards in turn, until all guards are noticed or no test is left.
+    pub fn run(&self, guards: &[Guard]) -> Result<()> {
+        let mut left: Vec<&Guard> = guards.iter().collect();
+        loop {
+            left.retain(|guard| self.known().noticed_by(guard, self.tree.checksum).is_none());
+            if left.is_empty() {
+                return Ok(());
+            }
+            let mut tests = self.tests_to_probe(&left);
+            let count = match tests.iter().filter(|test| !test.needs_broker()).count() {
+                0 => PROBES_MIN.max(PROBES_PER_GUARD * left.len()),
+                fast => fast,
+            };
+            let is_last_round = tests.len() <= count;
+            eprintln!("{} guards are left, and {} tests to probe", left.len(), tests.len());
+            tests.truncate(count);
+            side_by_side(self.slots, &tests, |slot, test| self.probe(slot, test))?;
+            let trials_max = if is_last_round { TRIALS_MAX } else { EARLY_TRIALS_MAX };
+            side_by_side(self.slots, &left, |slot, guard| self.try_without(slot, guard, trials_max))?;
+            if is_last_round {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Returns the tests that were not probed yet, or not since a guard was added to code that they run. Fast tests
+    /// come first. The others take turns by file, so that much code is reached early.
+    fn tests_to_probe(&self, left: &[&Guard]) -> Vec<&Test> {
+        let known = self.known();
+        let is_outdated = |probe: &Probe| {
+            left.iter().filter(|new| known.trials[&new.id].first_run > probe.run).any(|new| {
+                let beside = self.tree.guards.iter().filter(|old| old.file == new.file);
+                let mut older = beside.filter(|old| known.trials[&old.id].first_run <= probe.run).peekable();
+                older.peek().is_none() || older.any(|old| probe.reached.contains(&old.id))
+            })
+        };
+        let mut tests: Vec<&Test> = self.tests.iter().collect();
+        tests.retain(|test| known.probes.get(&test.name).is_none_or(is_outdated));
+        let mut counts = BTreeMap::new();
+        tests.sort_by_cached_key(|test| {
+            let module = test.name.rsplit_once("::").map(|(module, _)| module);
+            (test.needs_broker(), *counts.entry(module).and_modify(|count| *count += 1).or_insert(0))
+        });
+        tests
+    }
+
+    fn probe(&self, slot: &Slot, test: &Test) -> Result<()> {
+        let probed = slot.run(test, Switches::Probed, FIRST_LIMIT_S)?;
+        let decided = slot.noted("decided")?;
+        let reached = &slot.noted("reached")? | &decided;
+        let is_sensitive = !probed.has_passed;
+        let run =
+            if is_sensitive && !reached.is_empty() { slot.run(test, Switches::On, FIRST_LIMIT_S)? } else { probed };
+        let (checksum, seconds) = (test.checksum, run.has_passed.then_some(run.seconds));
+        let mut known = self.known();
+        let probe = Probe { checksum, run: known.run, seconds, is_sensitive, reached, decided };
+        known.probes.insert(test.name.clone(), probe);
+        // Most tests take less time than storing does.
+        if run.seconds > 1.0 { known.store(self.file) } else { Ok(()) }
+    }
+
+    fn try_without(&self, slot: &Slot, guard: &Guard, trials_max: usize) -> Result<()> {
+        let mut is_first = true;
+        while let Some((test, seconds)) = self.next_trial(guard, trials_max, std::mem::take(&mut is_first)) {
+            // Without a guard, a test often waits for something that never happens.
+            let limit_s = 15.0 + 3.0 * seconds;
+            let has_passed = slot.run(test, Switches::Gone(guard.id), limit_s)?.has_passed;
+            let mut known = self.known();
+            let trials = known.trials.entry(guard.id).or_default();
+            if !has_passed {
+                (trials.noticed_by, trials.checksum) = (Some(test.name.clone()), self.tree.checksum);
+                break;
+            }
+            trials.noticed_by = None;
+            trials.passed.insert(test.name.clone());
+        }
+        self.known().store(self.file)
+    }
+
+    /// Returns the next test for a guard, and its usual duration.
+    fn next_trial(&self, guard: &Guard, trials_max: usize, is_first: bool) -> Option<(&Test, f64)> {
+        let known = self.known();
+        let name = known.best_candidate(guard)?;
+        let probe = &known.probes[name];
+        // A test that was just written for the guard gets its trial, however many others have passed.
+        let is_new = is_first && probe.run == known.run;
+        let has_room = is_new || known.trials[&guard.id].passed.len() < trials_max;
+        Some((self.tests.iter().find(|test| has_room && test.name == name)?, probe.seconds?))
+    }
+
+    /// Returns the results so far.
+    pub fn known(&self) -> MutexGuard<'_, Knowledge> {
+        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

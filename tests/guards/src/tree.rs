@@ -1,0 +1,128 @@
+//! Copies the repository with a switch at each guard, and builds the copy. The product itself has no switches.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use anyhow::{Context as _, Result, ensure};
+use serde_json::Value;
+
+use crate::find;
+use crate::guard::Guard;
+
+/// The copy of the repository.
+pub struct Tree {
+    folder: PathBuf,
+    /// All guards, by file and line.
+    pub guards: Vec<Guard>,
+    /// Checksum of all Rust and SQL.
+    pub checksum: u32,
+    /// Checksum of the files that define a function of this name.
+    functions: BTreeMap<String, u32>,
+}
+
+/// A test that `make test` runs.
+#[derive(Clone)]
+pub struct Test {
+    /// Name of its program and its own, as in `promises/closing::an_extended_deadline_holds`.
+    pub name: String,
+    /// The program that has it.
+    pub program: PathBuf,
+    /// Folder in which Cargo would run it.
+    pub folder: PathBuf,
+    /// Checksum of its file.
+    pub checksum: u32,
+}
+
+impl Test {
+    /// Returns true for the tests of the promises, which take seconds. Most others take milliseconds.
+    pub fn needs_broker(&self) -> bool {
+        self.name.starts_with("promises/")
+    }
+}
+
+impl Tree {
+    /// Brings the copy in `folder` up to date. Files that are equal keep their times, so that Cargo skips them.
+    pub fn copy(folder: PathBuf) -> Result<Self> {
+        let mut tree = Self { folder, guards: Vec::new(), checksum: 0, functions: BTreeMap::new() };
+        let files = output(Command::new("git").args(["ls-files", "-z", "--cached", "--others", "--exclude-standard"]))?;
+        let files: BTreeSet<&str> = files.split('\0').filter(|file| Path::new(file).is_file()).collect();
+        for file in &files {
+            let mut content = fs::read(file)?;
+            if file.ends_with(".rs") || file.ends_with(".sql") {
+                content = tree.add_source(file, &String::from_utf8_lossy(&content))?.into_bytes();
+            }
+            let copy = tree.folder.join(file);
+            if fs::read(&copy).ok().as_ref() != Some(&content) {
+                fs::create_dir_all(copy.parent().context("a folder")?)?;
+                fs::write(&copy, content)?;
+                fs::set_permissions(&copy, fs::metadata(file)?.permissions())?;
+            }
+        }
+        let list = tree.folder.with_extension("files");
+        for old in fs::read_to_string(&list).unwrap_or_default().lines().filter(|old| !files.contains(old)) {
+            let _ = fs::remove_file(tree.folder.join(old));
+        }
+        fs::write(list, Vec::from_iter(files).join("\n"))?;
+        tree.guards.sort_by(|a, b| (&a.file, a.line).cmp(&(&b.file, b.line)));
+        Ok(tree)
+    }
+
+    /// Notes the guards and functions of a file, and returns the text of its copy.
+    fn add_source(&mut self, file: &str, source: &str) -> Result<String> {
+        let checksum = crc32fast::hash(source.as_bytes());
+        self.checksum = self.checksum.wrapping_add(checksum);
+        for name in source.split("fn ").skip(1).filter_map(|rest| rest.split('(').next()) {
+            let sum = self.functions.entry(name.to_owned()).or_default();
+            *sum = sum.wrapping_add(checksum);
+        }
+        let Some((guards, text)) = find::with_switches(file, source)? else { return Ok(source.to_owned()) };
+        self.guards.extend(guards);
+        Ok(text)
+    }
+
+    /// Builds the program and the tests into the folder `programs`, and returns the tests.
+    pub fn build(&self, programs: &Path) -> Result<Vec<Test>> {
+        let metadata = output(Command::new("cargo").args(["metadata", "--format-version=1", "--no-deps"]))?;
+        let metadata: Value = serde_json::from_str(&metadata)?;
+        let mut cargo = Command::new("cargo");
+        cargo.args(["build", "--bins", "--tests", "--message-format=json-render-diagnostics"]);
+        // The copy shares the built dependencies with the repository. Its own crates get other file names, because their
+        // profile differs.
+        cargo.env("CARGO_BUILD_BUILD_DIR", metadata["build_directory"].as_str().context("a build directory")?);
+        cargo.env("CARGO_PROFILE_DEV_CODEGEN_UNITS", "8").env("CARGO_TARGET_DIR", programs).current_dir(&self.folder);
+        let mut tests = Vec::new();
+        for message in output(&mut cargo)?.lines() {
+            let message: Value = serde_json::from_str(message)?;
+            let (Some(built), true) = (message["executable"].as_str(), message["profile"]["test"] == true) else {
+                continue;
+            };
+            let target = message["target"]["name"].as_str().context("a name")?;
+            // These tests kill the servers that the others use.
+            if target == "faults" {
+                continue;
+            }
+            // Tests look for `overdue` beside themselves.
+            let program = programs.join(format!("debug/{target}-tests"));
+            let _ = fs::remove_file(&program);
+            fs::hard_link(built, &program).or_else(|_| fs::copy(built, &program).map(drop))?;
+            let folder = Path::new(message["manifest_path"].as_str().context("a manifest")?).with_file_name("");
+            let list = output(Command::new(&program).args(["--list", "--skip", "extra::"]))?;
+            for name in list.lines().filter_map(|line| line.strip_suffix(": test")) {
+                let checksum = name.rsplit("::").next().and_then(|function| self.functions.get(function));
+                let (program, folder, checksum) =
+                    (program.clone(), folder.clone(), *checksum.unwrap_or(&self.checksum));
+                tests.push(Test { name: format!("{target}/{name}"), program, folder, checksum });
+            }
+        }
+        tests.sort_by(|a, b| a.name.cmp(&b.name));
+        Ok(tests)
+    }
+}
+
+fn output(command: &mut Command) -> Result<String> {
+    let output = command.stderr(Stdio::inherit()).output().with_context(|| format!("cannot start {command:?}"))?;
+    ensure!(output.status.success(), "{} failed", command.get_program().display());
+    Ok(String::from_utf8(output.stdout)?)
+}

@@ -1,0 +1,131 @@
+//! Creates and deletes the databases and virtual hosts of worlds.
+//!
+//! A world is named after the process that made it: `t<process>_<count>`. `make guards` starts a process for each test,
+//! one after another in each of its slots. There the names begin with the slot, all processes share one template, and
+//! each takes over the virtual hosts of its predecessor.
+
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU32, Ordering};
+
+use broker::Topology;
+use reqwest::Method;
+use serde_json::json;
+use sqlx::{AssertSqlSafe, Connection as _, PgConnection};
+use tokio::sync::OnceCell;
+use url::Url;
+
+use crate::servers::{install, with_path};
+use crate::{env, management, vhosts};
+
+/// Returns the name of the slot of `make guards` in which this process runs.
+fn slot() -> Option<String> {
+    let folder = PathBuf::from(std::env::var_os("GUARDS_FOLDER")?);
+    Some(folder.file_name()?.to_str()?.to_owned())
+}
+
+/// Returns the name of the database that the others are copied from.
+fn template() -> String {
+    if slot().is_some() { "guards_template".to_owned() } else { format!("t{}_0", std::process::id()) }
+}
+
+/// Returns a name that no other world has.
+pub(crate) fn new_name() -> String {
+    static COUNT: AtomicU32 = AtomicU32::new(1);
+    let prefix = slot().map_or("t".to_owned(), |slot| slot + "_");
+    format!("{prefix}{}_{}", std::process::id(), COUNT.fetch_add(1, Ordering::Relaxed))
+}
+
+/// Returns true if the process that made a world has ended. Must be called before this process makes one, because an
+/// earlier process may have had its number.
+fn is_left_over(name: &str) -> bool {
+    if let Some(slot) = slot() {
+        return name.starts_with(&format!("{slot}_"));
+    }
+    let Some((process, _)) = name.strip_prefix('t').and_then(|rest| rest.split_once('_')) else { return false };
+    process.parse().is_ok_and(|id: u32| id == std::process::id() || !Path::new("/proc").join(process).exists())
+}
+
+/// Deletes the worlds of earlier runs and creates the template, once for the process.
+pub(crate) async fn prepare_servers() {
+    static PREPARED: OnceCell<()> = OnceCell::const_new();
+    install();
+    let prepare = async || {
+        let mut admin = admin_connection().await;
+        for name in databases(&mut admin).await.iter().filter(|name| is_left_over(name)) {
+            delete_database(name).await;
+        }
+        if slot().is_none() {
+            for name in vhost_names().await.iter().filter(|name| is_left_over(name)) {
+                delete_vhost(name).await;
+            }
+        }
+        // The lock keeps other slots from copying a template that is not complete. It ends with the connection.
+        execute(&mut admin, "select pg_advisory_lock(4712)").await;
+        if !databases(&mut admin).await.contains(&template()) {
+            execute(&mut admin, &format!("create database {}", template())).await;
+            let url = with_path(&env("OVERDUE_DATABASE_URL"), &template());
+            let mut connection = PgConnection::connect(&url).await.expect("the template");
+            database::migrate(&mut connection).await.expect("the migrations apply");
+            connection.close().await.expect("the template is free to be copied");
+        }
+    };
+    PREPARED.get_or_init(prepare).await;
+}
+
+/// In a slot, takes over the earlier virtual hosts that have this topology, and deletes the others.
+pub(crate) async fn prepare_broker(topology: &Topology) {
+    static PREPARED: OnceCell<()> = OnceCell::const_new();
+    let Some(slot) = slot() else { return };
+    let prepare = async || {
+        let ours = format!("{slot}_{}_", std::process::id());
+        for name in vhost_names().await.iter().filter(|name| is_left_over(name) && !name.starts_with(&ours)) {
+            if !vhosts::take_over(name, topology).await {
+                delete_vhost(name).await;
+            }
+        }
+    };
+    PREPARED.get_or_init(prepare).await;
+}
+
+/// Makes an empty virtual host; its name is also that of the world's database.
+pub(crate) async fn new_vhost() -> String {
+    let name = new_name();
+    management(Method::PUT, &["vhosts", &name], Some(json!({}))).await;
+    let user = env("OVERDUE_AMQP_URL").parse::<Url>().expect("a URL").username().to_owned();
+    let all = json!({ "configure": ".*", "write": ".*", "read": ".*" });
+    management(Method::PUT, &["permissions", &name, &user], Some(all)).await;
+    name
+}
+
+pub(crate) async fn delete_vhost(name: &str) {
+    if vhost_names().await.iter().any(|vhost| vhost == name) {
+        management(Method::DELETE, &["vhosts", name], None).await;
+    }
+}
+
+async fn vhost_names() -> Vec<String> {
+    let vhosts = management(Method::GET, &["vhosts"], None).await;
+    vhosts.as_array().into_iter().flatten().filter_map(|vhost| vhost["name"].as_str().map(str::to_owned)).collect()
+}
+
+/// Creates a database with the schema in it.
+pub(crate) async fn create_database(name: &str) {
+    execute(&mut admin_connection().await, &format!("create database {name} template {}", template())).await;
+}
+
+pub(crate) async fn delete_database(name: &str) {
+    execute(&mut admin_connection().await, &format!("drop database if exists {name} with (force)")).await;
+}
+
+async fn databases(admin: &mut PgConnection) -> Vec<String> {
+    let names = r"select datname from pg_database where datname ~ '^(t\d+_\d+|g\d+_\w+|guards_template)$'";
+    sqlx::query_scalar(names).fetch_all(admin).await.expect("databases")
+}
+
+async fn admin_connection() -> PgConnection {
+    PgConnection::connect(&env("OVERDUE_DATABASE_URL")).await.expect("the database server answers")
+}
+
+pub(crate) async fn execute(connection: &mut PgConnection, statements: &str) {
+    sqlx::raw_sql(AssertSqlSafe(statements)).execute(connection).await.expect(statements);
+}
