@@ -1,0 +1,113 @@
+//! `deleted_stock.sql`: the reserved stock that comes back after a shop has deleted items.
+
+use sqlx::{AssertSqlSafe, raw_sql};
+use tests::World;
+
+use crate::rows::{arrange, orders, texts};
+
+/// Arranges pending orders, each with two reserved pieces of a SKU that has the order's ID. As in a shop's own table,
+/// further lines may repeat a SKU and have a negative quantity.
+async fn reserving(world: &World, ids: &str) {
+    orders(world, ids, "pending", "1 hour").await;
+    arrange(
+        world,
+        "alter table order_items drop constraint order_items_pkey, drop constraint order_items_quantity_check;
+         insert into inventory select id, 0, 2 from orders;
+         insert into order_items select id, id, 2 from orders",
+    )
+    .await;
+}
+
+/// Runs statements with their deferred triggers, and returns a number from the end of that transaction.
+async fn number_at_commit(world: &World, statements: &str, query: &'static str) -> i64 {
+    let mut transaction = world.pool.begin().await.unwrap();
+    let statements = format!("{statements}; set constraints all immediate");
+    raw_sql(AssertSqlSafe(statements)).execute(&mut *transaction).await.unwrap();
+    let number = sqlx::query_scalar(query).fetch_one(&mut *transaction).await.unwrap();
+    transaction.commit().await.unwrap();
+    number
+}
+
+const FREED: &str = "select sku_id || ' ' || quantity from freed_stock";
+
+#[tokio::test]
+async fn deleted_items_free_only_the_stock_that_was_reserved_for_them() {
+    let world = World::without_broker().await;
+    reserving(&world, "reserved negative-line unreserved cancelled").await;
+    arrange(
+        &world,
+        "insert into order_items values ('negative-line', 'negative-line', -1);
+         insert into unreserved_orders (order_id, is_due) values ('unreserved', false);
+         update orders set status = 'cancelled' where id = 'cancelled'",
+    )
+    .await;
+    world.execute("delete from order_items").await;
+    assert_eq!(texts(&world, FREED).await, ["negative-line 2", "reserved 2"]);
+    world.close().await;
+}
+
+#[tokio::test]
+async fn items_that_are_inserted_again_keep_their_stock_while_the_order_is_pending() {
+    let world = World::without_broker().await;
+    reserving(&world, "same fewer other-sku negative-line cancelled").await;
+    world
+        .execute(
+            "begin;
+             delete from order_items;
+             insert into order_items values ('same', 'same', 2), ('fewer', 'fewer', 1), ('other-sku', 'same', 2),
+                 ('negative-line', 'negative-line', 2), ('negative-line', 'negative-line', -1), ('cancelled', 'cancelled', 2);
+             update orders set status = 'cancelled' where id = 'cancelled';
+             commit",
+        )
+        .await;
+    assert_eq!(texts(&world, FREED).await, ["cancelled 2", "fewer 1", "other-sku 2"]);
+    world.close().await;
+}
+
+#[tokio::test]
+async fn a_note_is_rewritten_only_if_the_shop_has_returned_part_of_its_stock() {
+    let world = World::without_broker().await;
+    reserving(&world, "kept partly returned").await;
+    let delete = "delete from order_items;
+                  update inventory set available = 1, reserved = 1 where sku_id = 'partly';
+                  update inventory set available = 2, reserved = 0 where sku_id = 'returned'";
+    let rewritten = "select pg_stat_get_xact_tuples_updated('freed_stock'::regclass)";
+    assert_eq!(number_at_commit(&world, delete, rewritten).await, 1);
+    assert_eq!(texts(&world, FREED).await, ["kept 2", "partly 1"]);
+    world.close().await;
+}
+
+#[tokio::test]
+async fn a_transaction_that_returns_very_many_skus_frees_none_twice_and_keeps_its_notes_short() {
+    let world = World::without_broker().await;
+    orders(&world, "large", "pending", "1 hour").await;
+    arrange(
+        &world,
+        "insert into inventory select lpad(n::text, 200, '0'), 0, 1 from generate_series(1, 150) n;
+         insert into order_items select 'large', sku_id, 1 from inventory",
+    )
+    .await;
+    let delete = "delete from order_items; update inventory set available = 1, reserved = 0";
+    let size = "select octet_length(current_setting('overdue.returned_stock'))::bigint";
+    let bytes = number_at_commit(&world, delete, size).await;
+    assert!(bytes < 20_300, "the notes have {bytes} bytes, which is more than one SKU beyond their limit");
+    assert_eq!(world.number("select count(*) from freed_stock").await, 0);
+    world.close().await;
+}
+
+#[tokio::test]
+async fn only_pending_orders_with_a_reservation_need_the_requested_stock() {
+    let world = World::without_broker().await;
+    reserving(&world, "reserved negative-line unreserved cancelled not-requested").await;
+    arrange(
+        &world,
+        "insert into order_items values ('negative-line', 'negative-line', -1);
+         insert into unreserved_orders (order_id, is_due) values ('unreserved', false);
+         update orders set status = 'cancelled' where id = 'cancelled'",
+    )
+    .await;
+    let needed =
+        "select sku_id || ' ' || quantity from overdue_needed('{reserved, negative-line, unreserved, cancelled}')";
+    assert_eq!(texts(&world, needed).await, ["negative-line 2", "reserved 2"]);
+    world.close().await;
+}
