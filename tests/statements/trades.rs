@@ -1,0 +1,184 @@
+//! `postgres/payments`: reports of gateways about trades, and the trades that the sweep queries.
+
+use order::{Money, Receipt, ReportedPayment};
+use store::{Payment, TradeFinding, TradeNote, UnmatchedPayment};
+use tests::World;
+
+use crate::rows::{HOUR, arrange, id, orders, texts};
+
+/// Returns a report about the trade at WeChat Pay that has the order's ID as its number.
+fn note(order: &str, finding: TradeFinding) -> TradeNote {
+    let next_query = (finding == TradeFinding::Missed).then_some(2 * HOUR);
+    TradeNote { id: id(order), gateway: "wechat".into(), trade_no: order.into(), finding, exists: false, next_query }
+}
+
+fn yuan(minor: i64) -> Money {
+    Money { minor, currency: "CNY".into() }
+}
+
+#[tokio::test]
+async fn a_payment_is_recorded_only_if_its_own_transaction_pays_the_order_or_is_refunded() {
+    let world = World::without_broker().await;
+    orders(&world, "marked marked-otherwise", "paid", "-1 minute").await;
+    orders(&world, "reopened", "pending", "-1 minute").await;
+    // A shop's own table may keep the transaction of an order that is not paid.
+    arrange(
+        &world,
+        "alter table orders drop constraint orders_check2;
+         update orders set transaction_id = case id when 'marked-otherwise' then 't-2' else id end;
+         insert into payments (order_id, gateway, transaction_id, trade_no, state) select *, column1, 'paid' from (values
+             ('paid', 'wechat', 'paid'),
+             ('paid-at-old-account', 'wechat@1', 'paid-at-old-account'),
+             ('paid-elsewhere', 'alipay', 'paid-elsewhere'),
+             ('paid-otherwise', 'wechat', 't-2')) cases;
+         insert into payments (order_id, gateway, trade_no) values ('open', 'wechat', 'open');
+         insert into refunds (order_id, refund_no, gateway, transaction_id, trade_no, amount_minor, currency, reason)
+         select *, column1, 1999, 'CNY', 'late' from (values
+             ('refunded', 'overdue-1', 'wechat', 'refunded'),
+             ('refunded-elsewhere', 'overdue-2', 'alipay', 'refunded-elsewhere'),
+             ('other-refunded', 'overdue-3', 'wechat', 't-2'),
+             ('unplaced', 'unplaced-4', 'wechat', 'unplaced')) cases",
+    )
+    .await;
+    let (store, mut recorded) = (world.store(), Vec::new());
+    let cases = "select id from orders union select order_id from payments union select order_id from refunds";
+    for order in texts(&world, cases).await {
+        let receipt = Receipt { transaction_id: order.clone(), paid_at: None, amount: yuan(1999), combined: false };
+        let (gateway, trade_no, refund_no) = ("wechat".into(), order.clone(), "overdue-0".into());
+        let payment = Payment { id: id(&order), gateway, trade_no, receipt, refund_no };
+        if store.is_payment_recorded(&payment).await.unwrap() {
+            recorded.push(order);
+        }
+    }
+    assert_eq!(recorded, ["marked", "paid", "paid-at-old-account", "refunded"]);
+    world.close().await;
+}
+
+#[tokio::test]
+async fn the_sweep_queries_the_due_trades_of_ended_and_deleted_orders() {
+    let world = World::without_broker().await;
+    orders(&world, "ended not-due no-gateway", "cancelled", "1 hour").await;
+    // The young payment begins in the future, so that it stays young however long the test takes.
+    arrange(
+        &world,
+        "insert into payments (order_id, gateway, trade_no, created_at, ask_at)
+         select column1, column2, column3, now() + column4::interval, now() + column5::interval from (values
+             ('ended', 'wechat', 'first', '-1 hour', '-1 minute'),
+             ('ended', 'alipay', 'first', '-1 hour', '2 days'),
+             ('ended', 'wechat', 'second', '-1 hour', '2 days'),
+             ('not-due', 'wechat', 'not-due', '-1 hour', '2 days'),
+             ('no-gateway', 'none', 'no-gateway', '-1 hour', '-1 minute'),
+             ('deleted', 'wechat', 'deleted', '-1 hour', '-1 minute'),
+             ('young', 'wechat', 'young', '1 hour', '-1 minute')) cases",
+    )
+    .await;
+    let mut queried = world.store().ended_with_open_payments(100).await.unwrap();
+    queried.sort();
+    assert_eq!(queried, [id("deleted"), id("ended")]);
+    let untouched = "select gateway || ' ' || trade_no from payments where ask_at > now() + interval '1 day'";
+    assert_eq!(texts(&world, untouched).await, ["alipay first", "wechat not-due", "wechat second"]);
+    world.close().await;
+}
+
+#[tokio::test]
+async fn the_sweep_queries_the_trade_of_a_pending_order_only_soon_after_an_extension() {
+    let world = World::without_broker().await;
+    orders(&world, "extended not-begun other-change long-ago just-created", "pending", "1 hour").await;
+    orders(&world, "overdue", "pending", "-1 second").await;
+    arrange(
+        &world,
+        "update orders set created_at = now() where id = 'just-created';
+         insert into payments (order_id, gateway, trade_no, prepay, ask_at)
+         select id, 'wechat', id, case id when 'not-begun' then 'none' else 'created' end, now() - interval '1 minute' from orders;
+         insert into order_log (order_id, from_status, to_status, reason, actor, at)
+         select id, 'pending', case id when 'other-change' then 'cancelled' else 'pending' end, 'by hand', 'shop',
+                case id when 'long-ago' then now() - interval '11 minutes' else now() end
+         from orders",
+    )
+    .await;
+    assert_eq!(world.store().ended_with_open_payments(100).await.unwrap(), [id("extended")]);
+    world.close().await;
+}
+
+#[tokio::test]
+async fn an_absent_trade_is_closed_unless_it_is_known_to_exist() {
+    let world = World::without_broker().await;
+    orders(&world, "attempted created", "pending", "-1 minute").await;
+    let trades = "insert into payments (order_id, gateway, trade_no, prepay) select id, 'wechat', id, id from orders";
+    arrange(&world, trades).await;
+    let notes = [note("attempted", TradeFinding::Absent), note("created", TradeFinding::Absent)];
+    world.store().record_trade_notes(&notes).await.unwrap();
+    assert_eq!(texts(&world, "select order_id from payments where state = 'closed'").await, ["attempted"]);
+    world.close().await;
+}
+
+#[tokio::test]
+async fn a_trade_counts_as_missing_from_the_first_report_until_it_is_found_or_its_order_is_extended_or_closed() {
+    let world = World::without_broker().await;
+    orders(&world, "again seen-before gone gone-and-seen exists absent missed", "pending", "-2 hours").await;
+    orders(&world, "extended", "pending", "-1 minute").await;
+    orders(&world, "cancelled", "cancelled", "-1 minute").await;
+    let missing = "insert into payments (order_id, gateway, trade_no, not_found_at)
+                   select id, 'wechat', id, now() - interval '1 hour' from orders";
+    arrange(&world, missing).await;
+    let notes = [
+        note("again", TradeFinding::NotFound),
+        TradeNote { exists: true, ..note("seen-before", TradeFinding::NotFound) },
+        note("gone", TradeFinding::Gone),
+        TradeNote { exists: true, ..note("gone-and-seen", TradeFinding::Gone) },
+        TradeNote { exists: true, ..note("exists", TradeFinding::Exists) },
+        note("absent", TradeFinding::Absent),
+        note("missed", TradeFinding::Missed),
+        note("extended", TradeFinding::NotFound),
+        note("cancelled", TradeFinding::NotFound),
+    ];
+    world.store().record_trade_notes(&notes).await.unwrap();
+    let found = "select order_id from payments where not_found_at is null";
+    assert_eq!(texts(&world, found).await, ["exists", "gone-and-seen"]);
+    let missing_anew = "select order_id from payments where not_found_at > now() - interval '1 hour'";
+    assert_eq!(texts(&world, missing_anew).await, ["extended", "missed"]);
+    world.close().await;
+}
+
+#[tokio::test]
+async fn a_report_brings_the_next_query_of_its_trade_forward() {
+    let world = World::without_broker().await;
+    orders(&world, "pending", "pending", "2 days").await;
+    orders(&world, "ended missed absent", "closed", "2 days").await;
+    let trades = "insert into payments (order_id, gateway, trade_no, prepay, created_at, ask_at)
+                  select id, 'wechat', id, 'created', created_at, payment_deadline from orders";
+    arrange(&world, trades).await;
+    let notes = [
+        note("pending", TradeFinding::NotFound),
+        note("ended", TradeFinding::NotFound),
+        note("missed", TradeFinding::Missed),
+        note("absent", TradeFinding::Absent),
+    ];
+    world.store().record_trade_notes(&notes).await.unwrap();
+    // The trade of an ended order waits for a quarter of its age, which is a day.
+    let hours = "select order_id || ' ' || round(extract(epoch from ask_at - now()) / 3600) from payments";
+    assert_eq!(texts(&world, hours).await, ["absent 6", "ended 6", "missed 2", "pending 0"]);
+    world.close().await;
+}
+
+#[tokio::test]
+async fn unmatched_money_that_waits_for_an_operator_changes_only_if_more_of_it_went_back() {
+    let world = World::without_broker().await;
+    let report = |trade_no: &str, left_minor, problem: &str| UnmatchedPayment {
+        id: None,
+        gateway: "wechat".into(),
+        trade_no: trade_no.into(),
+        money: ReportedPayment { transaction_id: None, paid_at: None, amount: Some(yuan(left_minor)), said: vec![] },
+        problem: problem.into(),
+        went_back: true,
+    };
+    let first = ["more", "same", "resolved"].map(|trade_no| report(trade_no, 1000, "first"));
+    world.store().record_unmatched_payments(&first).await.unwrap();
+    world.execute("update refunds set state = 'succeeded', succeeded_at = now() where trade_no = 'resolved'").await;
+    let second = [("more", 500), ("same", 1000), ("resolved", 500)];
+    let second = second.map(|(trade_no, left_minor)| report(trade_no, left_minor, "second"));
+    world.store().record_unmatched_payments(&second).await.unwrap();
+    let money = texts(&world, "select concat_ws(' ', trade_no, amount_minor, problem) from refunds").await;
+    assert_eq!(money, ["more 500 second", "resolved 1000 first", "same 1000 first"]);
+    world.close().await;
+}
