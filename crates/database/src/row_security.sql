@@ -34,7 +34,7 @@ used (relation, id, caller, commands) as (
     from used u
     join pg_class v on v.oid = u.relation and v.relkind = 'v'
     join pg_rewrite r on r.ev_class = v.oid
-    join pg_depend d on d.classid = 'pg_rewrite'::regclass and d.objid = r.oid and d.refclassid = 'pg_class'::regclass and d.refobjid <> v.oid
+    join pg_depend d on d.classid = 'pg_rewrite'::regclass and d.objid = r.oid and d.refclassid = 'pg_class'::regclass
 ),
 -- The pairs of role and table to which row security applies. Superusers and roles with `bypassrls` are exempt, and so is the table's owner
 -- unless row security is forced.
