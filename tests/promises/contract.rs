@@ -10,8 +10,10 @@ use http::{HeaderMap, Method, Request, Response};
 use order::{CloseOutcome, Money, TradeState};
 use payment::{GatewayFault, Notification, PaymentGateway, RefundRequest, RefundState, SignedHttp, SignedHttpSettings};
 use serde_json::{Value, json};
-use signed::{Environment, HttpTransport, Transport, TransportFault, hmac_signature};
+use signed::{Environment, HttpTransport, NoAnswer, Transport, TransportFault, hmac_signature};
 use tests::{World, read, service_settings, simulator};
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::net::TcpListener;
 
 type Exchange = (Request<Vec<u8>>, Response<Vec<u8>>);
 
@@ -276,4 +278,22 @@ async fn a_payment_service_is_proved() {
     assert_eq!(output.status.code(), Some(1));
     assert!(String::from_utf8_lossy(&output.stdout).contains("FAILED"), "{output:?}");
     world.close().await;
+}
+
+#[tokio::test]
+async fn a_response_of_more_than_one_mebibyte_is_rejected() {
+    let _ = rustls::crypto::ring::default_provider().install_default();
+    let transport = HttpTransport::new(Duration::from_secs(60)).unwrap();
+    for (bytes, expected) in [(1 << 20, Ok(1 << 20)), ((1 << 20) + 1, Err(NoAnswer::TooLarge))] {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let request = Request::get(format!("http://{}/", listener.local_addr().unwrap())).body(Vec::new()).unwrap();
+        tokio::spawn(async move {
+            let mut lines = BufReader::new(listener.accept().await.unwrap().0).lines();
+            while lines.next_line().await.unwrap().is_some_and(|line| !line.is_empty()) {}
+            let response = format!("HTTP/1.1 200 OK\r\nconnection: close\r\n\r\n{}", "x".repeat(bytes));
+            let _ = lines.get_mut().write_all(response.as_bytes()).await;
+        });
+        let received = transport.send(request).await;
+        assert_eq!(received.map(|response| response.body().len()).map_err(|fault| fault.kind), expected);
+    }
 }

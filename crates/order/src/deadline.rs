@@ -97,4 +97,11 @@ mod tests {
         // The instant has no representation in UTC, where it would lie in the year 10000.
         assert!("9999-12-31T23:59:59-23:59".parse::<Deadline>().is_ok());
     }
+
+    #[test]
+    fn a_deadline_in_the_year_9000_never_falls_due() {
+        let is_never = |text: &str| text.parse::<Deadline>().unwrap().is_never();
+        assert!(is_never("9000-01-01T00:00:00Z"));
+        assert!(!is_never("8999-12-31T23:59:59Z"));
+    }
 }

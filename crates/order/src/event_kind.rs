@@ -68,3 +68,16 @@ impl fmt::Display for EventKind {
         f.write_str(self.as_str())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn event_types_are_parsed_from_their_names() {
+        for kind in EventKind::ALL {
+            assert_eq!(kind.as_str().parse(), Ok(kind));
+        }
+        assert!("order.shipped".parse::<EventKind>().is_err());
+    }
+}

@@ -181,3 +181,16 @@ impl fmt::Display for ParkReason {
         f.write_str(self.code())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reasons_are_parsed_from_their_codes() {
+        for reason in ParkReason::ALL {
+            assert_eq!(reason.code().parse::<ParkReason>().unwrap(), reason);
+        }
+        assert!("bad_luck".parse::<ParkReason>().is_err());
+    }
+}

@@ -243,3 +243,35 @@ pub struct Receipt {
     /// True if the gateway reports that one transaction pays several trades.
     pub combined: bool,
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn cny(minor: i64) -> Money {
+        Money { minor, currency: "CNY".to_owned() }
+    }
+
+    #[test]
+    fn only_negative_amounts_have_a_minus_sign() {
+        for (minor, text) in [(8850, "88.50 CNY"), (50, "0.50 CNY"), (-50, "-0.50 CNY"), (-8850, "-88.50 CNY")] {
+            assert_eq!(cny(minor).in_main_unit(|whole| whole.to_string()), text);
+        }
+    }
+
+    #[test]
+    fn a_currency_has_three_capital_letters() {
+        assert!(is_currency("CNY"));
+        for wrong in ["", "CN", "YUAN", "cny", "156"] {
+            assert!(!is_currency(wrong), "{wrong:?}");
+        }
+    }
+
+    #[test]
+    fn a_payment_is_returned_only_if_nothing_is_left_of_it() {
+        let left = |amount| ReportedPayment { transaction_id: None, paid_at: None, amount, said: Vec::new() };
+        assert!(left(Some(cny(0))).is_returned());
+        assert!(!left(Some(cny(1))).is_returned());
+        assert!(!left(None).is_returned());
+    }
+}

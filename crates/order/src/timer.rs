@@ -120,4 +120,12 @@ mod tests {
             assert_eq!(decide_timer(Some(&facts(state)), at + tick), TimerDecision::Nothing);
         }
     }
+
+    #[test]
+    fn states_are_parsed_from_their_names() {
+        for state in TimerState::ALL {
+            assert_eq!(state.as_str().parse::<TimerState>().unwrap(), state);
+        }
+        assert!("paused".parse::<TimerState>().is_err());
+    }
 }

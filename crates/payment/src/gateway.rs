@@ -399,4 +399,29 @@ mod tests {
         assert!(numbers.contains("overdue-842317"));
         assert_ne!(refund_no(&orders[0], "wechat", "4200"), refund_no(&orders[0], "wechat", "4201"));
     }
+
+    #[test]
+    fn the_earlier_refund_number_contains_a_plain_order_id_and_no_other() {
+        let number = |id| earlier_refund_no(&OrderId::new(id).unwrap());
+        assert_eq!(number("a_b-1"), "overdue-a_b-1");
+        assert!(number("a.b").starts_with("overdue-*"));
+    }
+
+    #[test]
+    fn a_rejected_signature_is_blamed_on_the_clock_only_if_that_is_wrong() {
+        let headers = HeaderMap::from_iter([(DATE, "Sun, 22 Nov 2026 08:30:00 GMT".parse().unwrap())]);
+        for (skew_s, has_hint) in [(0, false), (60, false), (61, true), (-61, true)] {
+            let now = crate::fakes::NOW + time::Duration::seconds(skew_s);
+            let fault = GatewayFault::Unauthenticated("SIGN_ERROR".to_owned()).with_clock(&headers, now);
+            assert_eq!(fault.to_string().contains("NTP"), has_hint, "{skew_s} s: {fault}");
+        }
+    }
+
+    #[test]
+    fn the_error_for_a_wrong_body_names_missing_fields_and_quotes_no_content() {
+        let error = |body: &str| parse_json::<crate::signed_http::TradeBody>(body.as_bytes()).unwrap_err().to_string();
+        assert!(error(r#"{"state":"paid"}"#).contains("trade_no"));
+        assert!(error(r#"{"amount_minor":19.99}"#).contains(BAD_AMOUNT));
+        assert!(!error(r#"{"combined":"Zhang San"}"#).contains("Zhang"));
+    }
 }

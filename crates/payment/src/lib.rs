@@ -3,6 +3,8 @@
 //! failures of a call are a [`GatewayFault`], so that none can be mistaken for "not paid".
 
 mod alipay;
+#[cfg(test)]
+mod fakes;
 mod gateway;
 mod rsa;
 mod signed_http;

@@ -323,3 +323,6 @@ pub(crate) fn escape(part: &str) -> String {
     const PATH: AsciiSet = NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
     utf8_percent_encode(part, &PATH).to_string()
 }
+
+#[cfg(test)]
+mod tests;

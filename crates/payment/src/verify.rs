@@ -342,3 +342,6 @@ fn check_not_found(answer: &Answer, expected: &str) -> Result<(), String> {
     check_status(answer, &[404])?;
     is("code", &code(answer)?, &[expected])
 }
+
+#[cfg(test)]
+mod tests;

@@ -230,3 +230,6 @@ fn refused(answer: Result<Answer, String>) -> Result<(), String> {
         status => Err(format!("the response is HTTP {status}")),
     }
 }
+
+#[cfg(test)]
+mod tests;

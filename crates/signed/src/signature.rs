@@ -131,3 +131,35 @@ impl Secrets {
         Ok(nonce)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn secret(letter: &str, bytes: usize) -> SecretString {
+        letter.repeat(bytes).into()
+    }
+
+    #[test]
+    fn secrets_have_32_bytes_or_more() {
+        assert!(Secrets::new("1", &secret("a", 32), Some(&secret("b", 32))).is_some());
+        assert!(Secrets::new("1", &secret("a", 31), None).is_none());
+        assert!(Secrets::new("1", &secret("a", 32), Some(&secret("b", 31))).is_none());
+    }
+
+    #[test]
+    fn a_recent_signature_with_the_current_or_the_old_secret_is_accepted() {
+        let secrets = Secrets::new("1", &secret("a", 32), Some(&secret("b", 32))).unwrap();
+        let now = OffsetDateTime::from_unix_timestamp(1000).unwrap();
+        for (case, letter, timestamp, expected) in [
+            ("current", "a", "1000", Ok("nonce")),
+            ("old", "b", "1000", Ok("nonce")),
+            ("unknown", "c", "1000", Err(BadSignature::Wrong)),
+            ("stale", "a", "700", Err(BadSignature::Stale)),
+        ] {
+            let signature = hmac_signature(letter.repeat(32).as_bytes(), "NOTIFICATION", timestamp, "nonce", b"{}");
+            let message = with_signature(Request::builder(), "1", timestamp, "nonce", &signature).body(()).unwrap();
+            assert_eq!(secrets.verify(message.headers(), "NOTIFICATION", b"{}", now), expected, "{case}");
+        }
+    }
+}

@@ -160,3 +160,21 @@ fn a_trade_that_is_too_young_is_closed_later() {
     let at = payment.created_at + rules.min_close_age;
     assert_eq!(step, Step::Conclude(Verdict::Later { at, why: RetryReason::TooEarly }));
 }
+
+#[test]
+fn a_payment_for_a_deleted_order_is_reported_as_such() {
+    let deleted = PaymentFacts { amount: Money { minor: 0, currency: String::new() }, ..payment(Prepay::Created) };
+    let (transaction_id, amount) = (Some("4200".to_owned()), Some(cny(1999)));
+    let verdict =
+        concluded(query(&deleted, &Trade { transaction_id, amount, ..Trade::in_state(TradeState::Paid) }, false));
+    let Verdict::Person { reason: ParkReason::PaymentMismatch, detail, .. } = &verdict else { panic!("{verdict:?}") };
+    assert!(detail.contains("deleted"), "{detail}");
+}
+
+#[test]
+fn trades_are_the_same_only_with_the_same_gateway_and_number() {
+    let own = payment(Prepay::Created);
+    assert!(own.is_of_trade(&payment(Prepay::Attempted)));
+    assert!(!own.is_of_trade(&PaymentFacts { gateway: "alipay".to_owned(), ..own.clone() }));
+    assert!(!own.is_of_trade(&PaymentFacts { trade_no: "842318".to_owned(), ..own.clone() }));
+}

@@ -122,6 +122,7 @@ mod tests {
             ("40006", "isv.insufficient-isv-permissions", "unauthenticated"),
             ("40002", "isv.invalid-parameter", "misconfigured"),
             ("40001", "isv.missing-method", "misconfigured"),
+            ("40004", "isv.something-new", "misconfigured"),
             ("40004", "ACQ.INVALID_PARAMETER", "misconfigured"),
             ("40005", "isv.app-call-limited", "rate_limited"),
             ("40004", "ACQ.SELLER_BALANCE_NOT_ENOUGH", "rejected"),

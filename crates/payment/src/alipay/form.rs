@@ -47,8 +47,8 @@ pub(super) fn yuan(minor: i64) -> String {
 pub(super) fn minor(yuan: &str) -> Result<i64, GatewayFault> {
     let malformed = || invalid("an amount does not have the form 19.99");
     let (whole, cents) = yuan.split_once('.').unwrap_or((yuan, ""));
-    let digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
-    if whole.is_empty() || cents.len() > 2 || !digits(whole) || !digits(cents) {
+    // `parse` accepts a leading sign, but only digits after that.
+    if whole.is_empty() || cents.len() > 2 || !whole.bytes().all(|byte| byte.is_ascii_digit()) {
         return Err(malformed());
     }
     format!("{whole}{cents:0<2}").parse().map_err(|_| malformed())
@@ -70,6 +70,9 @@ mod tests {
         }
         for wrong in ["", ".5", "-1.00", "1.999", "1e3", "1,000.00", " 1.00", "\u{661}.00", "99999999999999999999"] {
             assert!(minor(wrong).is_err(), "{wrong:?}");
+        }
+        for cents in ["-5", "+5", " 5", "5.", "x"] {
+            assert!(minor(&format!("1.{cents}")).is_err(), "{cents:?}");
         }
     }
 

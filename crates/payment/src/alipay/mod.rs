@@ -368,30 +368,4 @@ impl PaymentGateway for Alipay {
 }
 
 #[cfg(test)]
-mod tests {
-    use time::OffsetDateTime;
-
-    use super::*;
-
-    #[test]
-    fn only_numbers_that_alipay_takes_are_asked_about() {
-        for good in ["a", "842317", "A_1", &"9".repeat(64)] {
-            assert!(Alipay::check_trade_no(good).is_ok(), "{good}");
-        }
-        for bad in ["", "a-b", "a.b", "a b", "\u{e9}", &"9".repeat(65)] {
-            assert!(Alipay::check_trade_no(bad).is_err(), "{bad}");
-        }
-    }
-
-    #[test]
-    fn a_closed_trade_that_was_paid_has_gone_back() {
-        let state = |status, paid_at| trade(status, Some("2013"), Some("19.99"), paid_at, b"").unwrap().state;
-        assert_eq!(state("TRADE_CLOSED", None), TradeState::Closed);
-        assert_eq!(state("TRADE_CLOSED", Some("2014-11-27 15:45:57")), TradeState::Refunded);
-        assert_eq!(state("WAIT_BUYER_PAY", None), TradeState::NotPaid);
-        let paid_at = |text| trade("TRADE_SUCCESS", None, None, Some(text), b"").map(|trade| trade.paid_at);
-        let expected = OffsetDateTime::from_unix_timestamp(1_417_074_357).unwrap();
-        assert_eq!(paid_at("2014-11-27 15:45:57").unwrap(), Some(expected), "Beijing's time");
-        assert!(paid_at("yesterday").is_err());
-    }
-}
+mod tests;

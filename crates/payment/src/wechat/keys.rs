@@ -126,3 +126,24 @@ impl Certificates {
         self.data.iter().map(open).collect()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fakes;
+
+    #[test]
+    fn the_id_of_a_public_key_must_have_its_prefix() {
+        assert!(VerificationKey::from_public_key("PUB_KEY_ID_1", &fakes::public_key()).is_ok());
+        assert!(VerificationKey::from_public_key("5EB26271", &fakes::public_key()).is_err());
+    }
+
+    #[test]
+    fn a_certificate_is_used_only_while_it_is_valid() {
+        let key = VerificationKey::from_certificate(&fakes::certificate()).unwrap();
+        let keys = KeyRing::new(vec![key.clone()]);
+        for (year, is_valid) in [(2019, false), (2020, true), (2119, true), (2120, false)] {
+            assert_eq!(keys.find(&key.serial, fakes::NOW.replace_year(year).unwrap()).is_some(), is_valid, "{year}");
+        }
+    }
+}

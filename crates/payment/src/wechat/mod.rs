@@ -163,3 +163,6 @@ impl PaymentGateway for WeChatPay {
 fn is_combined(resource: &[u8]) -> bool {
     serde_json::from_slice::<Value>(resource).is_ok_and(|resource| resource.get("combine_out_trade_no").is_some())
 }
+
+#[cfg(test)]
+mod tests;

@@ -61,6 +61,7 @@ mod tests {
     fn numbers_of_combined_payments_have_two_parts() {
         let read = |text| TradeNumber::read(text).ok().map(|number| (number.combined, number.own));
         assert_eq!(read("842317"), Some((None, "842317")));
+        assert_eq!(read("a_b-c|d*"), Some((None, "a_b-c|d*")));
         let combined = of_combined("P20150806", "842317");
         assert_eq!(read(&combined), Some((Some("P20150806"), "842317")));
         for bad in [
@@ -69,6 +70,7 @@ mod tests {
             "combined:P20150806:1",
             "combined::842317",
             "P20150806/842317",
+            "842 317",
             "",
             &"9".repeat(33),
         ] {

@@ -71,10 +71,8 @@ impl SharedTimers {
         trace: Option<&TraceParent>,
     ) -> Result<BatchOutcome<TimerId>, Interrupted> {
         let mut batch = BatchProgress::new(due);
+        // A round without open timers makes no calls.
         for _ in 0..ROUNDS_MAX {
-            if batch.open.is_empty() {
-                break;
-            }
             let open = std::mem::take(&mut batch.open);
             let loads = FailureIsolator::new(self, &self.loads, retry_until, "timers cannot be looked up");
             let loaded = loads.call(&open, |id| id, batch.settled.time, |part| self.timers.load(part).boxed()).await?;
@@ -149,5 +147,40 @@ impl SharedTimers {
         }
         requests.sort_unstable_by(|a, b| a.id.cmp(&b.id));
         requests
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::TcpListener;
+
+    use database::{Client, DatabaseUrl, PoolSettings, Purpose};
+    use order::TimerState;
+    use store::Timers;
+    use tokio_util::sync::CancellationToken;
+
+    use super::*;
+    use crate::fakes::{deadline, now};
+    use crate::gateway::gateways::Gateways;
+
+    #[tokio::test]
+    async fn a_due_timer_of_an_unexpected_kind_is_parked() {
+        // The client needs an address, but does not connect.
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = format!("postgres://overdue@{}/shop?sslmode=disable", listener.local_addr().unwrap());
+        let settings =
+            PoolSettings { connections_max: 1, statement_timeout: REQUEST_TIME_MAX, purpose: Purpose::Settle };
+        let client = Client::new(&DatabaseUrl::parse(&url.into()).unwrap(), &settings).unwrap();
+        let (kinds, metrics) = (Some(["receipt".to_owned()].into()), Gateways::none().metrics());
+        let timers = SharedTimers::new(Timers::new(client), kinds, metrics, CancellationToken::new());
+
+        let [expected, unexpected] = ["receipt", "review"].map(|kind| TimerId::new(kind, "1").unwrap());
+        let armed = || ItemReply::Done(TimerFacts { state: TimerState::Armed, due: deadline(), revision: 1 });
+        let items = [(expected.clone(), armed()), (unexpected.clone(), armed())].into();
+        let due = BTreeMap::new();
+        let mut batch = BatchProgress::new(&due);
+        let requests = timers.decide(Reply { time: ServerTime::from(now()), items }, now(), &mut batch);
+        assert_eq!(requests.into_iter().map(|request| request.id).collect::<Vec<_>>(), [expected]);
+        assert_eq!(batch.parked()[&ParkReason::UnexpectedTimer][0].0, &unexpected);
     }
 }

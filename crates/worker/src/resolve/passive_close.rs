@@ -127,3 +127,36 @@ impl Drop for InProgress {
         self.passive.in_progress().remove(&self.id);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fakes::{FakeStore, id};
+
+    /// Returns a passive close without orders, which remembers failures without a time limit.
+    fn passive() -> PassiveClose {
+        let store = SharedStore::new(FakeStore::with(&[]));
+        PassiveClose {
+            failed: Cache::new(FAILED_MAX),
+            ..PassiveClose::new(&store, &Gateways::none(), CancellationToken::new())
+        }
+    }
+
+    #[tokio::test]
+    async fn simultaneous_requests_share_the_work_and_their_number_is_limited() {
+        // No work ends during this test, because it never yields.
+        let passive = passive();
+        let start = |number: usize| passive.start(&id(&number.to_string()), None);
+        let started: Vec<_> = (0..IN_PROGRESS_MAX).map(|number| start(number).unwrap()).collect();
+        assert!(start(0).unwrap().same_channel(&started[0]));
+        assert!(start(IN_PROGRESS_MAX).is_none());
+    }
+
+    #[tokio::test]
+    async fn after_a_failure_only_an_operator_has_the_order_tried_again() {
+        let passive = passive();
+        let _ = passive.start(&id("unknown"), None).unwrap().changed().await;
+        assert!(passive.start(&id("unknown"), None).is_none());
+        assert!(passive.start(&id("unknown"), Some(Actor::on_timeout("operator"))).is_some());
+    }
+}

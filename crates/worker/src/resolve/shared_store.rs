@@ -66,3 +66,6 @@ impl ReadinessCheck for SharedStore {
         self.store.ready()
     }
 }
+
+#[cfg(test)]
+mod tests;

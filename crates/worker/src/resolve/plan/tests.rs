@@ -1,3 +1,5 @@
+mod special_orders;
+
 use order::{OrderFacts, OrderStatus, PaymentFacts, Prepay, ReportedPayment};
 use store::{Revision, TradeFinding};
 use time::OffsetDateTime;

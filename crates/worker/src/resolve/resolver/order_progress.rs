@@ -132,3 +132,6 @@ fn outcome_of_payment(outcome: PaymentOutcome) -> Option<Outcome> {
         PaymentOutcome::Unchanged => None,
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -1,3 +1,6 @@
+mod reports;
+mod skipped_loads;
+
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 

@@ -1,0 +1,100 @@
+//! Alipay's client against a gateway in memory.
+
+use http::Response;
+use time::OffsetDateTime;
+
+use super::*;
+use crate::fakes::{FakeGateway, or_kind, private_key, public_key, refund_request, rsa_signature};
+
+#[test]
+fn only_numbers_that_alipay_takes_are_asked_about() {
+    for good in ["a", "842317", "A_1", &"9".repeat(64)] {
+        assert!(Alipay::check_trade_no(good).is_ok(), "{good}");
+    }
+    for bad in ["", "a-b", "a.b", "a b", "\u{e9}", &"9".repeat(65)] {
+        assert!(Alipay::check_trade_no(bad).is_err(), "{bad}");
+    }
+}
+
+#[test]
+fn a_closed_trade_that_was_paid_has_gone_back() {
+    let state = |status, paid_at| trade(status, Some("2013"), Some("19.99"), paid_at, b"").unwrap().state;
+    assert_eq!(state("TRADE_CLOSED", None), TradeState::Closed);
+    assert_eq!(state("TRADE_CLOSED", Some("2014-11-27 15:45:57")), TradeState::Refunded);
+    assert_eq!(state("WAIT_BUYER_PAY", None), TradeState::NotPaid);
+    let paid_at = |text| trade("TRADE_SUCCESS", None, None, Some(text), b"").map(|trade| trade.paid_at);
+    let expected = OffsetDateTime::from_unix_timestamp(1_417_074_357).unwrap();
+    assert_eq!(paid_at("2014-11-27 15:45:57").unwrap(), Some(expected), "Beijing's time");
+    assert!(paid_at("yesterday").is_err());
+}
+
+/// Returns a client whose gateway responds to every call with this body.
+fn client(body: &Value) -> Alipay {
+    let settings = AlipaySettings {
+        base_url: "http://localhost".parse().unwrap(),
+        app_id: "own,second".to_owned(),
+        private_key_pem: private_key().into(),
+        public_key_pem: public_key(),
+    };
+    Alipay::new(&settings, FakeGateway::returning(Response::new(body.to_string().into_bytes())).environment()).unwrap()
+}
+
+fn signed(name: &str, node: &Value) -> Value {
+    json!({ name: node, "sign": rsa_signature(&node.to_string()) })
+}
+
+#[tokio::test]
+async fn an_error_about_a_trade_counts_only_with_a_signature() {
+    let name = "alipay_trade_query_response";
+    let missing = json!({ "code": "40004", "sub_code": "ACQ.TRADE_NOT_EXIST" });
+    for (case, body, expected) in [
+        ("signed", signed(name, &missing), Ok(TradeState::NotFound)),
+        ("unsigned", json!({ name: missing }), Err("protocol")),
+        ("unsigned outage", json!({ name: { "code": "20000" } }), Err("transient")),
+    ] {
+        assert_eq!(or_kind(client(&body).query("842317").await).map(|trade| trade.state), expected, "{case}");
+    }
+}
+
+#[tokio::test]
+async fn a_refund_succeeds_only_in_yuan_and_if_money_has_moved() {
+    for (currency, fund_change, expected) in [
+        ("CNY", "Y", Ok(RefundState::Succeeded)),
+        ("CNY", "N", Ok(RefundState::Processing)),
+        ("USD", "Y", Err("rejected")),
+    ] {
+        let body = signed("alipay_trade_refund_response", &json!({ "code": "10000", "fund_change": fund_change }));
+        let request =
+            RefundRequest { amount: Money { minor: 1999, currency: currency.to_owned() }, ..refund_request() };
+        let state = or_kind(client(&body).refund(&request).await).map(|refund| refund.state);
+        assert_eq!(state, expected, "{currency} {fund_change}");
+    }
+}
+
+async fn notified(app_id: &str, status: &str, refund_fee: &str) -> Trade {
+    let mut form = BTreeMap::from([
+        ("app_id", app_id),
+        ("out_trade_no", "842317"),
+        ("trade_status", status),
+        ("refund_fee", refund_fee),
+    ]);
+    let signature = rsa_signature(&text_to_sign(&form));
+    form.insert("sign", &signature);
+    let parsed = client(&Value::Null).parse_notification(&HeaderMap::new(), encoded(&form).as_bytes()).await;
+    let Ok(Notification::Trade { trade, .. }) = parsed else { panic!("{parsed:?}") };
+    trade
+}
+
+#[tokio::test]
+async fn a_notified_refund_changes_only_the_state_of_a_paid_trade() {
+    assert_eq!(notified("own", "TRADE_SUCCESS", "0.00").await.state, TradeState::Paid);
+    assert_eq!(notified("own", "TRADE_SUCCESS", "0.01").await.state, TradeState::Refunded);
+    assert_eq!(notified("own", "TRADE_NEW", "0.01").await.state, TradeState::Unrecognized("TRADE_NEW".to_owned()));
+}
+
+#[tokio::test]
+async fn a_notification_for_a_foreign_application_has_a_discrepancy() {
+    for (app_id, is_foreign) in [("own", false), ("second", false), ("foreign", true)] {
+        assert_eq!(notified(app_id, "TRADE_SUCCESS", "").await.discrepancy.is_some(), is_foreign, "{app_id}");
+    }
+}

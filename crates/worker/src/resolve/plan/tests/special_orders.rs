@@ -1,0 +1,97 @@
+//! Plans for orders that are held, extended or long overdue, and for trades with a history.
+
+use store::RecordedTrade;
+
+use super::*;
+use crate::fakes::cny;
+
+#[test]
+fn a_held_order_stays_pending_except_that_a_message_overrides_the_hold_of_the_first_start() {
+    for (hold, source, closes) in [
+        (Hold::FirstStart, OrderSource::PaymentQueue, true),
+        (Hold::FirstStart, OrderSource::Sweep, false),
+        (Hold::FirstStart, OrderSource::Request, false),
+        (Hold::Switch, OrderSource::PaymentQueue, false),
+        (Hold::Switch, OrderSource::Sweep, false),
+    ] {
+        let held = LoadedOrder { facts: overdue(), revision: None, hold: Some(hold), trades: Vec::new() };
+        let plan = plan(source, &ItemReply::Done(held), 0, None);
+        assert_eq!(plan.close.len(), usize::from(closes), "{hold:?} {source:?}");
+    }
+}
+
+#[test]
+fn money_that_was_returned_needs_an_operator_only_while_its_order_is_pending() {
+    for (status, left_minor, unmatched) in
+        [(OrderStatus::Pending, 0, 1), (OrderStatus::Closed, 0, 0), (OrderStatus::Closed, 1, 1)]
+    {
+        let amount = Some(cny(left_minor));
+        let money = Some(Box::new(ReportedPayment { transaction_id: None, paid_at: None, amount, said: Vec::new() }));
+        let facts = OrderFacts { status, ..overdue_at_gateway() };
+        let verdict = Verdict::Person { reason: ParkReason::RefundedAtGateway, detail: String::new(), money };
+        let plan = plan_of(OrderSource::GatewayQueue, facts.clone(), answer(&facts, verdict));
+        assert_eq!(plan.unmatched.len(), unmatched, "{status} with {left_minor} left");
+    }
+}
+
+#[test]
+fn the_sweep_queries_the_trade_of_an_extended_order_once_and_does_not_close_it() {
+    let extended = OrderFacts { deadline: Deadline::at(now() + MINUTE), ..overdue_at_gateway() };
+    let queried = plan(OrderSource::SweepGateway, &loaded(extended.clone()), 0, None);
+    assert!(!queried.queries[0].1[0].closes);
+    for (case, facts, answer) in [
+        ("answered", extended.clone(), Some(answer(&extended, Verdict::Unpaid))),
+        ("without a trade", OrderFacts { payments: Vec::new(), ..extended.clone() }, None),
+    ] {
+        let plan = plan(OrderSource::SweepGateway, &loaded(facts), 0, answer);
+        assert_eq!(plan.queries, [], "{case}");
+        assert_eq!(ended(&plan), &Outcome::Waiting(extended.deadline), "{case}");
+    }
+}
+
+#[test]
+fn queries_become_rarer_while_a_customer_pays_and_back_off_after_six_hours() {
+    let at = now() + Duration::from_secs(5);
+    for (why, waited_minutes, expected) in [
+        (RetryReason::Authorized, 20, RetryTime::at(now() + 2 * MINUTE)),
+        (RetryReason::TooEarly, 20, RetryTime::at(at)),
+        (RetryReason::Authorized, 361, RetryTime { not_before: at, back_off: Duration::from_secs(2) }),
+    ] {
+        let facts = OrderFacts { deadline: Deadline::at(now() - waited_minutes * MINUTE), ..overdue_at_gateway() };
+        let answer = answer(&facts, Verdict::Later { at, why: why.clone() });
+        let plan = plan_of(OrderSource::GatewayQueue, facts, answer);
+        assert_eq!(only_recheck(&plan).0.when, expected, "{why} after {waited_minutes} minutes");
+    }
+}
+
+#[test]
+fn a_query_states_which_trades_its_gateway_has_reported_before() {
+    for (case, gateway, trade_no, is_seen, expected) in [
+        ("own", "wechat", "842317", true, (true, false)),
+        ("never reported", "wechat", "842317", false, (false, false)),
+        ("other gateway", "alipay", "842317", true, (false, false)),
+        ("other trade", "wechat", "842318", true, (false, true)),
+    ] {
+        let trades = vec![RecordedTrade { gateway: gateway.to_owned(), trade_no: trade_no.to_owned(), is_seen }];
+        let order = LoadedOrder { facts: overdue_at_gateway(), revision: None, hold: None, trades };
+        let plan = plan(OrderSource::GatewayQueue, &ItemReply::Done(order), 0, None);
+        let query = &plan.queries[0].1[0];
+        assert_eq!((query.is_seen, query.is_other_seen), expected, "{case}");
+    }
+}
+
+#[test]
+fn a_closed_trade_is_not_queried_again_after_the_sweep_has_closed_its_order() {
+    let facts = overdue_at_gateway();
+    let plan = plan_of(OrderSource::SweepGateway, facts.clone(), answer(&facts, Verdict::Unpaid));
+    assert_eq!(plan.close[0].recheck, None);
+}
+
+#[test]
+fn a_missing_trade_is_queried_once_more_even_if_it_can_no_longer_be_paid() {
+    let facts = OrderFacts { status: OrderStatus::Cancelled, ..overdue_at_gateway() };
+    let answer = answer(&facts, Verdict::Absent { payable_until: now() - MINUTE });
+    let plan = plan_of(OrderSource::GatewayQueue, facts, answer);
+    assert_eq!(finding(&plan), TradeFinding::NotFound);
+    assert_eq!(only_recheck(&plan).0.when, RetryTime::at(now() + 15 * MINUTE));
+}

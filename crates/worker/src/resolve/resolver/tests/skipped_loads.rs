@@ -1,0 +1,32 @@
+//! Batches that must be loaded although all orders of the last one were closed.
+
+use super::*;
+
+/// Closes the order "1", runs `between`, and returns true if the order "2" is then loaded before its close.
+async fn loads_next(source: OrderSource, can_close_due: bool, between: impl AsyncFnOnce(&Resolver)) -> bool {
+    let store = FakeStore::with(&[("1", overdue()), ("2", overdue())]);
+    store.state().can_close_due = can_close_due;
+    let resolver = resolver(&store, &Gateways::none(), source);
+    resolver.settle(&due(&["1"]), &context()).await.unwrap();
+    between(&resolver).await;
+    resolver.settle(&due(&["2"]), &context()).await.unwrap();
+    store.state().loaded.contains(&id("2"))
+}
+
+#[tokio::test]
+async fn only_the_payment_queue_skips_loads_and_only_if_the_store_supports_that() {
+    assert!(loads_next(OrderSource::Sweep, true, async |_| ()).await);
+    assert!(loads_next(OrderSource::PaymentQueue, false, async |_| ()).await);
+}
+
+#[tokio::test]
+async fn orders_are_loaded_again_when_the_time_of_the_last_load_is_too_old() {
+    let expire = async |resolver: &Resolver| *resolver.skips_load_until() = Some(Instant::now());
+    assert!(loads_next(OrderSource::PaymentQueue, true, expire).await);
+}
+
+#[tokio::test]
+async fn orders_are_loaded_again_after_a_batch_without_orders() {
+    let settle_none = async |resolver: &Resolver| drop(resolver.settle(&due(&[]), &context()).await.unwrap());
+    assert!(loads_next(OrderSource::PaymentQueue, true, settle_none).await);
+}
