@@ -81,7 +81,9 @@ async fn timers_are_armed_moved_fired_and_cancelled_over_http() {
     assert_eq!(kinds, ["receipt", "sms"]);
     let fired = server.get("/timers?subject=842317&state=fired").await.1;
     assert_eq!(fired["timers"].as_array().unwrap().len(), 1);
-    assert_eq!(server.get("/timers?subject=nobody&kind=sms").await.1, json!({ "timers": [] }));
+    for query in ["subject=nobody&kind=sms", "subject=842317%00", "subject=842317&kind=sms%00"] {
+        assert_eq!(server.get(&format!("/timers?{query}")).await.1, json!({ "timers": [] }), "{query}");
+    }
     server.process.kill().await;
     world.close().await;
 }

@@ -98,6 +98,7 @@ mod tests {
             &[("host", "LOCALHOST")],
             &[("host", "[::1]:8080")],
             &[("host", "[::1]")],
+            &[("host", "localhost"), ("sec-fetch-site", "none")],
             &[("host", "127.9.9.9:1"), ("sec-fetch-site", "same-origin"), ("origin", "http://127.9.9.9:1")],
         ] {
             assert_eq!(why_not_local(&headers(ours)), None, "{ours:?}");

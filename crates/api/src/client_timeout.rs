@@ -130,3 +130,23 @@ impl<S: AsyncWrite + Unpin, F: Unpin> AsyncWrite for ClientTimeout<S, F> {
         Pin::new(&mut self.get_mut().stream).poll_shutdown(context)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn further_bytes_of_a_head_do_not_extend_its_time() {
+        let (mut client, server) = tokio::io::duplex(64);
+        let limits = ClientLimits { head: Duration::from_hours(1), idle: || Duration::from_hours(2) };
+        let mut server = ClientTimeout::new(server, RequestState::default(), limits);
+        let deadline = server.timer.deadline();
+        for byte in *b"GET" {
+            client.write_u8(byte).await.unwrap();
+            assert_eq!(server.read_u8().await.unwrap(), byte);
+        }
+        assert_eq!(server.timer.deadline(), deadline);
+    }
+}

@@ -107,3 +107,21 @@ pub(crate) async fn readyz(State(readiness): State<Arc<Readiness>>) -> Response 
         Err(reason) => Problem::new(ProblemKind::NotReady, reason).into_response(),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::failing_database::{self, POOL};
+
+    #[tokio::test]
+    async fn a_result_is_reused_until_it_is_old() {
+        let database = Client::new(&failing_database::start().await, &POOL).unwrap();
+        let readiness = Readiness::of(database, None, Vec::new());
+        // A time in the future stays recent however slow the machine is.
+        let (recent, old) = (Instant::now() + Duration::from_hours(1), Instant::now() - RESULT_VALID_FOR);
+        for (checked_at, is_ready) in [(recent, true), (old, false)] {
+            readiness.state.lock().await.last = Some((checked_at, Ok(())));
+            assert_eq!(readiness.check().await.is_ok(), is_ready);
+        }
+    }
+}

@@ -128,6 +128,15 @@ mod tests {
         assert_eq!(with("8e03978e"), Ok(Some("8e03978e".to_owned())));
         assert_eq!(with("\"\""), Err(400));
         assert_eq!(with("two words"), Err(400));
+        assert_eq!(with(&"k".repeat(255)), Ok(Some("k".repeat(255))));
+        assert_eq!(with(&"k".repeat(256)), Err(400));
         assert_eq!(key(&HeaderMap::new()).ok(), Some(None));
+    }
+
+    #[test]
+    fn a_stored_error_has_the_media_type_of_problem_details() {
+        for (status, kind) in [(StatusCode::CREATED, "application/json"), (StatusCode::BAD_REQUEST, PROBLEM_JSON)] {
+            assert_eq!(JsonResponse::new(status, &()).into_response().headers()[CONTENT_TYPE], kind);
+        }
     }
 }

@@ -125,3 +125,52 @@ pub(crate) fn text(name: &str, value: String) -> Result<String, Problem> {
 pub(crate) fn invalid(detail: impl Display) -> Problem {
     Problem::new(ProblemKind::InvalidRequest, detail.to_string())
 }
+
+#[cfg(test)]
+mod tests {
+    use axum::Router;
+    use axum::body::Body;
+    use axum::middleware::from_fn;
+    use axum::routing::put;
+    use hyper::service::Service as _;
+    use hyper_util::service::TowerToHyperService;
+
+    use super::*;
+
+    /// Returns the status of a request that arms a timer.
+    async fn status(subject: &str, kind: &str, body: &'static str) -> u16 {
+        let router =
+            Router::new().route("/{kind}/{subject}", put(async |_: PathTimer| ())).layer(from_fn(require_json));
+        let request = Request::put(format!("/sms/{subject}")).header(CONTENT_TYPE, kind).body(Body::from(body));
+        TowerToHyperService::new(router).call(request.unwrap()).await.unwrap().status().as_u16()
+    }
+
+    #[tokio::test]
+    async fn a_body_must_be_declared_as_json_unless_it_is_empty() {
+        for (kind, body, expected) in [
+            ("application/json", "{}", 200),
+            ("application/cloudevents+json", "{}", 200),
+            ("text/cloudevents+json", "{}", 415),
+            ("application/xml", "{}", 415),
+            ("application/xml", "", 200),
+        ] {
+            assert_eq!(status("1", kind, body).await, expected, "{kind} {body}");
+        }
+    }
+
+    #[tokio::test]
+    async fn names_that_clients_remove_from_a_path_are_rejected() {
+        for (name, expected) in [(".", 422), ("..", 422), ("...", 200)] {
+            assert_eq!(status(name, "application/json", "{}").await, expected, "{name}");
+            assert_eq!(order_id(name).is_ok(), expected == 200, "{name}");
+        }
+    }
+
+    #[test]
+    fn a_text_for_the_log_has_1_to_500_characters_on_one_line() {
+        assert!(text("reason", "茶".repeat(500)).is_ok());
+        for value in ["", " ", "two\nlines", &"x".repeat(501)] {
+            assert!(text("reason", value.to_owned()).is_err(), "{value:?}");
+        }
+    }
+}

@@ -10,6 +10,8 @@ mod client_timeout;
 #[cfg(test)]
 mod description;
 mod etag;
+#[cfg(test)]
+mod failing_database;
 mod health;
 mod idempotency;
 mod input;

@@ -121,3 +121,16 @@ pub(crate) async fn run_to_completion(request: Request, next: Next) -> Response 
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_request_id_has_1_to_128_visible_characters() {
+        assert!(is_request_id(&[b'x'; 128]));
+        for id in [&b""[..], &[b'x'; 129], b"two words"] {
+            assert!(!is_request_id(id), "{id:?}");
+        }
+    }
+}

@@ -59,3 +59,20 @@ impl Replica {
         None
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::failing_database::{self, POOL};
+
+    #[tokio::test]
+    async fn a_replica_that_has_failed_is_tried_again_only_after_its_pause() {
+        let replica = Replica::of(SqlxPool::new(&failing_database::start().await, &POOL).unwrap());
+        for (end, is_tried) in [(Instant::now() + Duration::from_hours(1), false), (Instant::now(), true)] {
+            *replica.paused_until.lock().unwrap() = Some(end);
+            assert_eq!(replica.query(async |_| Ok(())).await, None);
+            // Each attempt fails, and so begins a new pause.
+            assert_eq!(*replica.paused_until.lock().unwrap() != Some(end), is_tried);
+        }
+    }
+}

@@ -106,10 +106,7 @@ async fn accept_until(listener: &Listener, router: &Router, shutdown: &Cancellat
             continue;
         };
         let free = Arc::clone(&permits);
-        let idle = move || match free.available_permits() < CONNECTIONS_MAX / 2 {
-            true => IDLE_TIMEOUT_WHEN_CROWDED,
-            false => IDLE_TIMEOUT,
-        };
+        let idle = move || idle_timeout(free.available_permits());
         let limits = ClientLimits { head: HEADER_TIMEOUT, idle };
         let connection = graceful.watch(serve_connection(stream, peer, router.clone(), limits));
         tokio::spawn(async move {
@@ -119,6 +116,11 @@ async fn accept_until(listener: &Listener, router: &Router, shutdown: &Cancellat
         });
     }
     graceful
+}
+
+/// Returns the time for which an idle connection is kept while `free` further connections can be accepted.
+fn idle_timeout(free: usize) -> Duration {
+    if free < CONNECTIONS_MAX / 2 { IDLE_TIMEOUT_WHEN_CROWDED } else { IDLE_TIMEOUT }
 }
 
 /// Returns the future that serves HTTP/1.1 on one connection, within the client's time limits.
@@ -230,5 +232,24 @@ mod tests {
         let mut idle = connect(LONG, SHORT);
         request(&mut idle).await;
         is_closed(&mut idle).await;
+    }
+
+    #[test]
+    fn idle_connections_outlast_those_of_a_load_balancer_unless_more_than_half_are_in_use() {
+        assert!(idle_timeout(CONNECTIONS_MAX / 2) > Duration::from_mins(1));
+        assert_eq!(idle_timeout(CONNECTIONS_MAX / 2 - 1), IDLE_TIMEOUT_WHEN_CROWDED);
+    }
+
+    #[test]
+    fn addresses_without_connections_are_removed_together_when_there_are_many() {
+        let peer = |number: usize| IpAddr::from([127, 0, (number / 256) as u8, number as u8]);
+        let mut peers = PeerPermits::default();
+        let _open = peers.try_acquire(peer(0)).unwrap();
+        for number in 1..2 * CONNECTIONS_MAX {
+            drop(peers.try_acquire(peer(number)));
+        }
+        assert_eq!(peers.0.len(), 2 * CONNECTIONS_MAX, "the map is not searched for each connection");
+        drop(peers.try_acquire(peer(1)));
+        assert!(peers.0.len() == 2 && peers.0.contains_key(&peer(0)), "{} are left", peers.0.len());
     }
 }

@@ -90,4 +90,15 @@ mod tests {
             assert_eq!(Token::new(&text.into()).err(), Some(BadToken::Unsendable(place)), "{text:?}");
         }
     }
+
+    #[test]
+    fn a_new_token_in_the_file_replaces_the_old_one() {
+        let file = std::env::temp_dir().join(format!("overdue-token-{}", std::process::id()));
+        std::fs::write(&file, "the-token-of-today\n").unwrap();
+        let hash = Arc::new(Reloadable::new(hash("the-token-of-yesterday").unwrap()));
+        let token = Token { hash, file: Some(file.clone()) };
+        let accepted = [token.is(b"the-token-of-today"), token.is(b"the-token-of-yesterday")];
+        std::fs::remove_file(file).unwrap();
+        assert_eq!(accepted, [true, false]);
+    }
 }

@@ -84,4 +84,22 @@ mod tests {
         assert!(circuit.is_open() && circuit.wait(now).is_zero(), "an operator wants to know");
         assert!(circuit.succeeded() && !circuit.is_open() && circuit.wait(now).is_zero());
     }
+
+    #[test]
+    fn a_failed_probe_postpones_the_next_although_the_count_of_failures_was_reset() {
+        let (mut circuit, now) = (Circuit::default(), Instant::now());
+        assert!((0..FAILURES_MAX).any(|_| circuit.failed(now, PROBE_EVERY)));
+        circuit.refused();
+        circuit.failed(now + PROBE_EVERY, PROBE_EVERY);
+        assert_eq!(circuit.wait(now + PROBE_EVERY), PROBE_EVERY);
+    }
+
+    #[test]
+    fn a_success_counts_only_for_instants_before_it() {
+        let (mut circuit, now) = (Circuit::default(), OffsetDateTime::now_utc());
+        let (before, after) = (now - Duration::from_hours(1), now + Duration::from_hours(1));
+        assert!(!circuit.has_succeeded_since(before));
+        circuit.succeeded();
+        assert!(circuit.has_succeeded_since(before) && !circuit.has_succeeded_since(after));
+    }
 }

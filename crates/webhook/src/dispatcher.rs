@@ -145,7 +145,7 @@ impl Dispatcher {
                         // again.
                         continue;
                     }
-                    match self.settle(queue, delivery, is_probe).await {
+                    match self.settle(queue, delivery).await {
                         // `settle` returns whether this session may receive further events.
                         Ok(true) => {}
                         Ok(false) => drop(end.get_or_insert(SessionEnd::Changed)),

@@ -121,4 +121,14 @@ mod tests {
         endpoint.set_open(None);
         assert_eq!((states.circuits()[0].open_since, states.circuits()[0].next_probe), (None, None));
     }
+
+    #[test]
+    fn a_probe_is_requested_of_the_named_endpoint_only() {
+        let states = EndpointStates::of(["shop", "crm"].map(str::to_owned).into_iter());
+        let mut probes: Vec<_> = states.endpoints.iter().map(|endpoint| Box::pin(endpoint.probe.notified())).collect();
+        states.probe_now("crm");
+        states.probe_now("unknown");
+        let requested: Vec<bool> = probes.iter_mut().map(|probe| probe.as_mut().enable()).collect();
+        assert_eq!(requested, [false, true]);
+    }
 }

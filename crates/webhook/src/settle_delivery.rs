@@ -28,12 +28,7 @@ const REFUSAL_PAUSE: Duration = Duration::from_secs(1);
 impl Dispatcher {
     /// Publishes the follow-up of a delivery, and then acknowledges the event. Returns false if no more events are to
     /// be received for now.
-    pub(crate) async fn settle(
-        &mut self,
-        queue: &WebhookQueue,
-        delivery: Delivery,
-        is_probe: bool,
-    ) -> Result<bool, String> {
+    pub(crate) async fn settle(&mut self, queue: &WebhookQueue, delivery: Delivery) -> Result<bool, String> {
         let Delivery { message, attempt, duration } = delivery;
         let endpoint = self.client.endpoint().name.clone();
         self.metrics.took(&endpoint, duration);
@@ -47,11 +42,11 @@ impl Dispatcher {
             // A refused event is parked only if the endpoint has accepted others since its last attempt. Otherwise the
             // endpoint may be at fault.
             Attempt::Failed(Failure { why, is_final: true, .. })
-                if !is_probe && !self.circuit.is_open() && self.accepted_others(&message, Attempts::last_at) =>
+                if !self.circuit.is_open() && self.accepted_others(&message, Attempts::last_at) =>
             {
                 self.park_refused(&message, &why)
             }
-            Attempt::Failed(failure) => self.retry_or_park(&message, &failure, is_probe),
+            Attempt::Failed(failure) => self.retry_or_park(&message, &failure),
         };
         if let Some(follow_up) = follow_up {
             self.publisher.publish_all(&[follow_up]).await.map_err(|error| error.to_string())?;
@@ -130,13 +125,12 @@ impl Dispatcher {
 
     /// Handles a failed delivery. The attempt counts against the event unless the endpoint is at fault. An event that
     /// has no attempts left is parked.
-    fn retry_or_park(&mut self, message: &WebhookMessage, failure: &Failure, is_probe: bool) -> Consequence {
+    fn retry_or_park(&mut self, message: &WebhookMessage, failure: &Failure) -> Consequence {
         let Failure { why, retry_after, is_final } = failure;
         let is_last = delay_after(message.attempts().made + 1, *retry_after).is_none();
-        // Failures of probes and failures while the circuit is open are blamed on the endpoint. The last attempt counts
-        // only if the endpoint has accepted other events, so that an outage alone parks no event.
-        let is_counted =
-            !is_probe && !self.circuit.is_open() && (!is_last || self.accepted_others(message, Attempts::first_at));
+        // Failures while the circuit is open, such as those of probes, are blamed on the endpoint. The last attempt
+        // counts only if the endpoint has accepted other events, so that an outage alone parks no event.
+        let is_counted = !self.circuit.is_open() && (!is_last || self.accepted_others(message, Attempts::first_at));
         let goes_on = self.count_failure(failure);
         let now = OffsetDateTime::now_utc();
         if !is_counted {
