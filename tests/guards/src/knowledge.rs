@@ -26,6 +26,8 @@ pub struct Knowledge {
 pub struct Probe {
     /// Checksum of the test's file.
     pub checksum: u32,
+    /// Checksum of the latest code with which it has passed.
+    pub passed_with: u32,
     /// Run in which it was probed.
     pub run: u32,
     /// Duration of the test; none if it fails although no guard is gone, so that it proves nothing.
@@ -96,10 +98,12 @@ impl Knowledge {
             let passed_beside = trials.passed.iter().filter(|passed| passed.starts_with(module)).count();
             // A test in which few guards decide is probably about them.
             let cost = (seconds + 1.0) * (probe.decided.len() as f64 + 10.0) * (passed_beside as f64 + 1.0);
+            // A probe does not see that a condition raises an error, or leads the planner to an index.
+            let may_know_more = guard.is_sql() && (probe.is_sensitive || name.starts_with("statements/"));
             if probe.decided.contains(&guard.id) {
                 Some(cost)
             } else {
-                (probe.is_sensitive && guard.is_sql() && probe.reached.contains(&guard.id)).then_some(10.0 * cost)
+                (may_know_more && probe.reached.contains(&guard.id)).then_some(10.0 * cost)
             }
         };
         let costs = self.probes.iter().filter_map(|test| Some((cost(test)?, test.0.as_str())));

@@ -77,7 +77,8 @@ fn main() -> Result<ExitCode> {
     if arguments.unnoticed {
         guards.retain(|guard| known.trials[&guard.id].noticed_by.is_none());
     }
-    let search = Search { tree: &tree, tests: &tests, slots: &arguments.slots, file: &file, known: Mutex::new(known) };
+    let (slots, known) = (&arguments.slots, Mutex::new(known));
+    let search = Search { guards: &tree.guards, checksum: tree.checksum, tests: &tests, slots, file: &file, known };
     search.run(&guards)?;
     let known = search.known();
     let report = Report::new(&guards, &known, tree.checksum);

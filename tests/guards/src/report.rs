@@ -51,12 +51,14 @@ impl<'a> Report<'a> {
         text + &format!("{noticed} of {all} guards noticed: {} of 100\n", 100 * noticed / all.max(1))
     }
 
-    /// Returns all guards, each with the test that noticed it.
+    /// Returns all guards, each with the test that noticed it, and the tests that were of no use.
     pub fn details(&self) -> String {
         let line = |(guard, test): &(&Guard, Option<&str>)| {
             format!("{}\n    {}\n", guard.describe(), test.unwrap_or("NOT NOTICED"))
         };
-        self.results.iter().map(line).collect()
+        let broken = self.known.probes.iter().filter(|(_, probe)| probe.seconds.is_none());
+        let broken = broken.map(|(name, _)| format!("left out, because it fails with all guards: {name}\n"));
+        self.results.iter().map(line).chain(broken).collect()
     }
 
     /// Counts the guards of a kind: those that were noticed, and all.

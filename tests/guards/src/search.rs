@@ -7,16 +7,16 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use anyhow::Result;
+use anyhow::{Context as _, Error, Result};
 
 use crate::guard::Guard;
 use crate::knowledge::{Knowledge, Probe};
 use crate::slot::{Slot, Switches, side_by_side};
-use crate::tree::{Test, Tree};
+use crate::tree::Test;
 
-/// Tests that may pass without a guard before it counts as not noticed. A changed test is tried again.
+/// Tests that are tried with a guard in the last round, before it counts as not noticed. The next run tries others.
 const TRIALS_MAX: usize = 12;
-/// The same while better tests may still be found.
+/// The same in earlier rounds, while better tests may still be found.
 const EARLY_TRIALS_MAX: usize = 4;
 /// Tests that are probed before the next trials, for each guard that is left. A sample then needs only some of the tests.
 const PROBES_PER_GUARD: usize = 10;
@@ -26,8 +26,10 @@ const FIRST_LIMIT_S: f64 = 90.0;
 
 /// A search in a built copy of the repository.
 pub struct Search<'a> {
-    /// The copy.
-    pub tree: &'a Tree,
+    /// All its guards.
+    pub guards: &'a [Guard],
+    /// Checksum of its code.
+    pub checksum: u32,
     /// Its tests.
     pub tests: &'a [Test],
     /// Folder of the slots.
@@ -39,11 +41,11 @@ pub struct Search<'a> {
 }
 
 impl Search<'_> {
-    /// Probes tests and tries guards in turn, until all guards are noticed or no test is left.
-    pub fn run(&self, guards: &[Guard]) -> Result<()> {
-        let mut left: Vec<&Guard> = guards.iter().collect();
+    /// Probes tests and tries guards in turn, until all chosen guards are noticed or no test is left.
+    pub fn run(&self, chosen: &[Guard]) -> Result<()> {
+        let mut left: Vec<&Guard> = chosen.iter().collect();
         loop {
-            left.retain(|guard| self.known().noticed_by(guard, self.tree.checksum).is_none());
+            left.retain(|guard| self.known().noticed_by(guard, self.checksum).is_none());
             if left.is_empty() {
                 return Ok(());
             }
@@ -70,7 +72,7 @@ impl Search<'_> {
         let known = self.known();
         let is_outdated = |probe: &Probe| {
             left.iter().filter(|new| known.trials[&new.id].first_run > probe.run).any(|new| {
-                let beside = self.tree.guards.iter().filter(|old| old.file == new.file);
+                let beside = self.guards.iter().filter(|old| old.file == new.file);
                 let mut older = beside.filter(|old| known.trials[&old.id].first_run <= probe.run).peekable();
                 older.peek().is_none() || older.any(|old| probe.reached.contains(&old.id))
             })
@@ -94,39 +96,46 @@ impl Search<'_> {
             if is_sensitive && !reached.is_empty() { slot.run(test, Switches::On, FIRST_LIMIT_S)? } else { probed };
         let (checksum, seconds) = (test.checksum, run.has_passed.then_some(run.seconds));
         let mut known = self.known();
-        let probe = Probe { checksum, run: known.run, seconds, is_sensitive, reached, decided };
+        let probe =
+            Probe { checksum, passed_with: self.checksum, run: known.run, seconds, is_sensitive, reached, decided };
         known.probes.insert(test.name.clone(), probe);
         // Most tests take less time than storing does.
         if run.seconds > 1.0 { known.store(self.file) } else { Ok(()) }
     }
 
     fn try_without(&self, slot: &Slot, guard: &Guard, trials_max: usize) -> Result<()> {
-        let mut is_first = true;
-        while let Some((test, seconds)) = self.next_trial(guard, trials_max, std::mem::take(&mut is_first)) {
+        for _ in 0..trials_max {
+            let Some((test, seconds)) = self.next_trial(guard) else { break };
             // Without a guard, a test often waits for something that never happens.
-            let limit_s = 15.0 + 3.0 * seconds;
-            let has_passed = slot.run(test, Switches::Gone(guard.id), limit_s)?.has_passed;
-            let mut known = self.known();
-            let trials = known.trials.entry(guard.id).or_default();
-            if !has_passed {
-                (trials.noticed_by, trials.checksum) = (Some(test.name.clone()), self.tree.checksum);
+            let passes = |switches| Ok::<_, Error>(slot.run(test, switches, 15.0 + 3.0 * seconds)?.has_passed);
+            // A test with a broker must fail twice, so that a stall of the machine does not count.
+            let has_passed =
+                passes(Switches::Gone(guard.id))? || test.needs_broker() && passes(Switches::Gone(guard.id))?;
+            // A test that has passed only with older code may now fail for another reason.
+            let is_proven = self.known().probes[&test.name].passed_with == self.checksum;
+            let is_broken = !has_passed && !is_proven && !passes(Switches::On)?;
+            let known = &mut *self.known();
+            let (probe, trials) = (known.probes.get_mut(&test.name), known.trials.entry(guard.id).or_default());
+            let probe = probe.context("the probe of a test")?;
+            trials.noticed_by = None;
+            if is_broken {
+                probe.seconds = None;
+            } else if has_passed {
+                trials.passed.insert(test.name.clone());
+            } else {
+                (trials.noticed_by, trials.checksum) = (Some(test.name.clone()), self.checksum);
+                probe.passed_with = self.checksum;
                 break;
             }
-            trials.noticed_by = None;
-            trials.passed.insert(test.name.clone());
         }
         self.known().store(self.file)
     }
 
     /// Returns the next test for a guard, and its usual duration.
-    fn next_trial(&self, guard: &Guard, trials_max: usize, is_first: bool) -> Option<(&Test, f64)> {
+    fn next_trial(&self, guard: &Guard) -> Option<(&Test, f64)> {
         let known = self.known();
         let name = known.best_candidate(guard)?;
-        let probe = &known.probes[name];
-        // A test that was just written for the guard gets its trial, however many others have passed.
-        let is_new = is_first && probe.run == known.run;
-        let has_room = is_new || known.trials[&guard.id].passed.len() < trials_max;
-        Some((self.tests.iter().find(|test| has_room && test.name == name)?, probe.seconds?))
+        Some((self.tests.iter().find(|test| test.name == name)?, known.probes[name].seconds?))
     }
 
     /// Returns the results so far.
@@ -134,3 +143,6 @@ impl Search<'_> {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -6,7 +6,7 @@ use super::sql_tokens::{Token, tokens};
 use crate::guard::Found;
 
 /// Words and signs that end a condition, unless they stand in brackets or in a `case` of its own.
-const ENDS: &str = ") ] , ; $$ and or then else when end as into loop using do on where group order having window \
+const ENDS: &str = ") ] , ; and or then else when end as into loop using do on where group order having window \
                     limit offset for returning union except intersect join cross inner asc desc";
 
 /// Returns the text of the file with switches.
@@ -93,6 +93,7 @@ fn condition_end(tokens: &[Token], first: usize) -> usize {
         } else if token.is("between") || is_in_between {
             is_in_between = !token.is("and");
         } else if token.is(ENDS)
+            || token.is_dollar_quote()
             || token.is("left right full") && !is_call
             || token.is("from") && !tokens[index - 1].is("distinct")
         {
@@ -125,6 +126,7 @@ mod tests {
             ["b = 1", "not c", "e"]
         );
         assert_eq!(conditions("from a join b on c and left(d, 1) = e left join f on g and h"), ["left(d, 1) = e", "h"]);
+        assert_eq!(conditions("f($a$b and c = $1$a$) and d$$"), ["c = $1", "d"]);
         assert_eq!(conditions("select a and b is distinct from c from d"), ["b is distinct from c"]);
         assert_eq!(
             conditions("if a and case when b then c else d end then e; end if"),

@@ -15,6 +15,11 @@ impl Token<'_> {
     pub fn is(&self, words: &str) -> bool {
         words.split(' ').any(|word| word.eq_ignore_ascii_case(self.text))
     }
+
+    /// Returns true for `$$` and `$name$`, which begin or end a body of code.
+    pub fn is_dollar_quote(&self) -> bool {
+        self.text.ends_with('$')
+    }
 }
 
 /// Returns the tokens of a part of a file, without its comments. `quote` is `''` if the part stands in a string.
@@ -28,8 +33,12 @@ pub fn tokens<'a>(source: &'a str, part: Range<usize>, quote: &str) -> Vec<Token
             quoted_length(rest, quote)
         } else if first == '"' {
             quoted_length(rest, "\"")
-        } else if is_in_word(first) {
-            rest.find(|next| !is_in_word(next)).unwrap_or(rest.len())
+        } else if first == '$' {
+            let length = 1 + word_length(&rest[1..]);
+            let is_parameter = rest[1..].starts_with(|next: char| next.is_ascii_digit());
+            length + usize::from(!is_parameter && rest[length..].starts_with('$'))
+        } else if word_length(rest) > 0 {
+            word_length(rest)
         } else {
             first.len_utf8()
         };
@@ -42,8 +51,8 @@ pub fn tokens<'a>(source: &'a str, part: Range<usize>, quote: &str) -> Vec<Token
 }
 
 /// A name with dots is one word, so that a column named `end` or `order` is not taken for a keyword.
-fn is_in_word(character: char) -> bool {
-    character.is_alphanumeric() || matches!(character, '_' | '$' | '.')
+fn word_length(text: &str) -> usize {
+    text.find(|next: char| !next.is_alphanumeric() && !matches!(next, '_' | '.')).unwrap_or(text.len())
 }
 
 /// Returns the length of the quoted text at the start, in which a doubled quote stands for itself.

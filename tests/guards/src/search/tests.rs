@@ -1,0 +1,88 @@
+//! Searches with shell scripts as tests, which use the files of a slot as the switches do.
+
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::PathBuf;
+
+use super::*;
+use crate::report::Report;
+
+/// A folder with the program of the tests and the results.
+struct Scene {
+    folder: PathBuf,
+}
+
+/// Guards 1 and 2 decide in the test `strict`, which fails without guard 1, or if the file `fault` exists. Guard 3 decides in
+/// the test `broken`, which always fails. Each run is noted in the file `runs`.
+const PROGRAM: &str = r#"
+gone=$(cat "$GUARDS_FOLDER/gone" 2>/dev/null)
+echo "$2 $gone" >>runs
+case $2 in
+  strict) touch "$GUARDS_FOLDER/1.decided" "$GUARDS_FOLDER/2.decided"; [ "$gone" != 1 ] && [ ! -e fault ] ;;
+  broken) touch "$GUARDS_FOLDER/3.decided"; false ;;
+esac"#;
+
+impl Scene {
+    fn new(name: &str) -> Self {
+        let folder = std::env::temp_dir().join(format!("overdue-guards-{name}-{}", std::process::id()));
+        fs::create_dir_all(&folder).unwrap();
+        // Another thread may start a process while the file is open for writing, and then it could not be executed.
+        fs::write(folder.join("text"), format!("#!/bin/sh{PROGRAM}")).unwrap();
+        assert!(
+            std::process::Command::new("cp").args(["text", "tests"]).current_dir(&folder).status().unwrap().success()
+        );
+        fs::set_permissions(folder.join("tests"), Permissions::from_mode(0o755)).unwrap();
+        Self { folder }
+    }
+
+    /// Searches in code with this checksum. Returns the summary, and the trials of this run.
+    fn search(&self, checksum: u32) -> (String, Vec<String>) {
+        let guard = |id| Guard { id, file: "a.rs".to_owned(), line: id as usize, text: "a < b".to_owned() };
+        let (program, folder) = (self.folder.join("tests"), &self.folder);
+        let test =
+            |name| Test { name: format!("a/{name}"), program: program.clone(), folder: folder.clone(), checksum: 0 };
+        let (guards, tests) = ([1, 2, 3].map(guard), ["broken", "idle", "strict"].map(test));
+        let file = folder.join("knowledge.json");
+        fs::write(folder.join("runs"), "").unwrap();
+        let known = Mutex::new(Knowledge::load(&file, &guards, &tests));
+        let search = Search { guards: &guards, checksum, tests: &tests, slots: folder, file: &file, known };
+        search.run(&guards).unwrap();
+        let runs = fs::read_to_string(folder.join("runs")).unwrap();
+        let mut trials: Vec<String> = runs.lines().filter(|run| !run.ends_with(' ')).map(str::to_owned).collect();
+        trials.sort();
+        let known = search.known();
+        let report = Report::new(&guards, &known, checksum);
+        assert!(!report.has_passed());
+        (report.summary(), trials)
+    }
+}
+
+impl Drop for Scene {
+    fn drop(&mut self) {
+        let _ = fs::remove_dir_all(&self.folder);
+    }
+}
+
+#[test]
+fn a_guard_is_tried_only_where_it_decides_and_noticed_only_by_a_test_that_passes_with_it() {
+    let (summary, trials) = Scene::new("first").search(1);
+    assert_eq!(trials, ["strict 1", "strict 2"]);
+    assert!(summary.contains("not noticed: a.rs:2") && summary.contains("not noticed: a.rs:3"), "{summary}");
+    assert!(summary.ends_with("1 of 3 guards noticed: 33 of 100\n"), "{summary}");
+}
+
+#[test]
+fn a_run_goes_on_where_the_last_one_stopped_and_checks_again_after_a_change() {
+    let scene = Scene::new("again");
+    let (summary, _) = scene.search(1);
+    assert_eq!(scene.search(1), (summary.clone(), Vec::new()));
+    assert_eq!(scene.search(2), (summary, vec!["strict 1".to_owned()]));
+}
+
+#[test]
+fn a_test_that_a_change_has_broken_notices_nothing() {
+    let scene = Scene::new("broken");
+    scene.search(1);
+    fs::write(scene.folder.join("fault"), "").unwrap();
+    assert!(scene.search(2).0.ends_with("0 of 3 guards noticed: 0 of 100\n"));
+}
