@@ -76,7 +76,8 @@ guards: ## remove conditions one at a time, and list those that no test misses: 
 	@scripts/guards $(if $(filter-out all,$(SAMPLE)),--sample $(SAMPLE)) $(FILES)
 
 test-schedules: build ## close ten thousand orders with random payments at two gateways while processes are killed
-	OVERDUE_TEST_SCHEDULES=10000 $(TESTS) --test promises -- schedules --nocapture
+	OVERDUE_TEST_SEED=$${OVERDUE_TEST_SEED:-$$(date +%s)} OVERDUE_TEST_SCHEDULES=10000 \
+	  $(TESTS) --test promises -- schedules --nocapture
 
 test-console: build ## test the console with a million orders and sixty tabs; renew the pictures in docs/console/
 	OVERDUE_TEST_CONSOLE=all scripts/test-all console

@@ -2,7 +2,7 @@
 //! sales is compared with every row of the shop's tables, and with the payments at the gateway.
 //!
 //! `OVERDUE_LEDGER_MINUTES` is the time for which each shop sells, `OVERDUE_LEDGER_ONLY` the name of a single shop, and
-//! `OVERDUE_TEST_SEED` repeats the choices of an earlier run.
+//! `OVERDUE_TEST_SEED` makes other choices.
 
 mod customers;
 mod ledger;
@@ -50,8 +50,8 @@ fn setting<T: std::str::FromStr>(name: &str) -> Option<T> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_row_of_a_busy_shop_is_exact_after_crashes() {
-    let seed = setting("OVERDUE_TEST_SEED").unwrap_or_else(|| fastrand::u64(..));
-    println!("OVERDUE_TEST_SEED={seed}\n{}", row("shop", &COLUMNS));
+    let seed = tests::seed();
+    println!("{}", row("shop", &COLUMNS));
     let mut wrong = Vec::new();
     wrong.extend(with_servers_put_back(play::<Mall>(seed)).await);
     wrong.extend(with_servers_put_back(play::<Yudao>(seed)).await);

@@ -5,7 +5,7 @@
 //! still there, which messages come twice; while processes die. In the end the gateways' ledgers and the shop's books must agree,
 //! payment by payment and to the cent, and so must the stock.
 //!
-//! The seed is printed. `OVERDUE_TEST_SEED=<seed>` draws the same schedules again. `OVERDUE_TEST_SCHEDULES` says how many.
+//! `OVERDUE_TEST_SEED=<seed>` draws other schedules, as `make test-schedules` does. `OVERDUE_TEST_SCHEDULES` says how many.
 
 use std::collections::HashMap;
 

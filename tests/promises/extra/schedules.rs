@@ -515,10 +515,8 @@ async fn cents(world: &World, simulators: &Simulators, schedules: &[Schedule]) -
 #[tokio::test(flavor = "multi_thread")]
 async fn random_schedules_end_with_ledgers_and_books_agreeing_to_the_cent() {
     let number = |name: &str| std::env::var(name).ok().map(|text| text.parse::<u64>().expect("a whole number"));
-    let fresh = || u64::try_from(uuid::Uuid::now_v7().as_u128() >> 64).unwrap();
-    let seed = number("OVERDUE_TEST_SEED").unwrap_or_else(fresh);
+    let seed = tests::seed();
     let count = number("OVERDUE_TEST_SCHEDULES").map_or(SCHEDULES, |count| usize::try_from(count).unwrap());
-    println!("OVERDUE_TEST_SEED={seed} OVERDUE_TEST_SCHEDULES={count}");
     let mut random = Random(seed);
     let schedules: Vec<Schedule> = (0..count).map(|number| draw(&mut random, number)).collect();
     let simulators = Arc::new(Simulators { wechat: simulator().await, http: simulator().await });

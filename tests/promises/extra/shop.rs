@@ -6,14 +6,10 @@ use futures_util::future::join_all;
 use tests::{World, eventually};
 
 /// Orders that are paid, cancelled, extended, duplicated and left alone, all at the same time and around their
-/// deadlines. Print the seed, and the same mix can be run again with OVERDUE_TEST_SEED.
+/// deadlines.
 #[tokio::test(flavor = "multi_thread")]
 async fn stock_is_exact_under_a_random_mix() {
-    let seed: u64 = std::env::var("OVERDUE_TEST_SEED")
-        .ok()
-        .and_then(|seed| seed.parse().ok())
-        .unwrap_or_else(|| uuid::Uuid::now_v7().as_u64_pair().1);
-    println!("OVERDUE_TEST_SEED={seed}");
+    let seed = tests::seed();
     let world = World::with_timeouts(&["2s", "3s"]).await;
     let skus: Vec<String> = (0..7).map(|number| format!("sku-{number}")).collect();
     for sku in &skus {

@@ -75,16 +75,9 @@ async fn verify_names_everything_that_is_off() {
         "binding overdue.delay -> overdue.v1.due.payment (#): is not part of this topology, and routes Overdue's messages past their lane",
     ];
     // The management API lags behind the broker by some seconds.
-    let mut missing = Vec::new();
-    for _ in 0..600 {
-        let found = findings().await;
-        missing = expected.into_iter().filter(|text| !found.iter().any(|finding| finding.starts_with(text))).collect();
-        if missing.is_empty() {
-            break;
-        }
-        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+    for text in expected {
+        eventually(text, async || findings().await.iter().any(|finding| finding.starts_with(text))).await;
     }
-    assert_eq!(missing, Vec::<&str>::new());
     world.close().await;
 }
 

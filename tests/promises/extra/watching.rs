@@ -2,10 +2,9 @@
 
 use std::collections::BTreeSet;
 use std::process::{Command, Output, Stdio};
-use std::time::Duration;
 
 use serde_json::Value;
-use tests::{EndpointFile, World, endpoint, env, read, repository};
+use tests::{EndpointFile, World, endpoint, env, eventually, read, repository};
 
 /// Prometheus' own tool; fetched where it is missing.
 fn promtool() -> Command {
@@ -55,13 +54,14 @@ async fn alerts_and_dashboard_name_metrics_that_there_are() {
     let process = world.start_command(command);
     let url = format!("{}/metrics", process.http_base().await);
     let page = async || reqwest::get(&url).await.unwrap().text().await.unwrap();
-    let mut text = page().await;
     // What is counted by kind is shown once there is one.
     world.execute("select overdue_arm('sms', '1', now())").await;
-    while !text.contains("overdue_queue_messages") || !text.contains("overdue_timer_lateness_seconds_bucket") {
-        tokio::time::sleep(Duration::from_millis(100)).await;
+    let mut text = String::new();
+    eventually("queues and timers are counted", async || {
         text = page().await;
-    }
+        text.contains("overdue_queue_messages") && text.contains("overdue_timer_lateness_seconds_bucket")
+    })
+    .await;
     let there = metrics(&text);
     let dashboard: Value = serde_json::from_str(&read("deploy/grafana/overdue.json")).unwrap();
     for (file, text) in [("alerts", read("deploy/prometheus/alerts.yml")), ("dashboard", dashboard.to_string())] {

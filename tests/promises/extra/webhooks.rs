@@ -282,14 +282,18 @@ async fn exhausted_and_refused_events_are_sent_again_by_endpoint_type_and_time()
     let process = start(&world, &file, &[]).await;
     announce(&world, (0..5).map(|number| format!("e-{number}"))).await;
     eventually("all were refused, by both", async || receiver.received().len() >= 10).await;
-    tokio::time::sleep(Duration::from_secs(1)).await;
-    announce(&world, one("fine")).await;
     let roles = [world.relay(), world.worker()];
     let attendant = world.start(&["run", "--only", "worker"]);
     let held = "select count(*) from parked where state = 'held' and reason = 'webhook_refused'";
-    eventually("all are parked, for both", async || world.number(held).await == 10).await;
+    // An event must be accepted after the refusals are recorded, and nothing shows when they are.
+    eventually("all are parked, for both", async || {
+        announce(&world, one("fine")).await;
+        world.number(held).await == 10
+    })
+    .await;
     receiver.answers(|_| Reply::status(204));
-    let before = receiver.received().len();
+    let attempts = || receiver.received().iter().filter(|received| received.event()["id"] != "fine").count();
+    let before = attempts();
     for (selection, code) in [
         (&["--endpoint", "shop", "--event", "order.paid"][..], 1),
         (&["--endpoint", "nobody"], 1),
@@ -299,7 +303,7 @@ async fn exhausted_and_refused_events_are_sent_again_by_endpoint_type_and_time()
         let requeued = world.overdue(&[&["parked", "requeue"], selection].concat()).await;
         assert_eq!(requeued.status.code(), Some(code), "{selection:?}: {requeued:?}");
     }
-    eventually("they have arrived", async || receiver.received().len() == before + 5).await;
+    eventually("they have arrived", async || attempts() == before + 5).await;
     assert_eq!(world.number(held).await, 5, "those of the other endpoint stay");
     // An event that has been tried in vain all the while.
     let mut headers = lapin::types::FieldTable::default();

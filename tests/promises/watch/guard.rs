@@ -27,8 +27,7 @@ struct Expected {
 
 /// Creates random orders, all due within the last hour or the next seconds. Some have a trade, some no message.
 async fn random_orders(world: &World, simulator: &Simulator) -> Expected {
-    let seed = fastrand::u64(..);
-    println!("seed {seed}");
+    let seed = tests::seed();
     let (mut random, mut expected, mut rows) = (fastrand::Rng::with_seed(seed), Expected::default(), Vec::new());
     for number in 0..ORDERS {
         let id = format!("order_{number}");
