@@ -8,8 +8,8 @@ use reqwest::StatusCode;
 use shop::OrderError;
 use sqlx::{Connection, PgConnection};
 use store::{
-    Actor, CloseRequest, EarlyTimeout, FireRequest, ItemReply, OrderLocation, StoreError, SweepLock, Timers,
-    register_order_location,
+    Actor, CloseRequest, EarlyTimeout, FireRequest, ItemReply, OrderLocation, RefundProgress, Refunds, StoreError,
+    SweepLock, Timers, register_order_location,
 };
 use tests::{World, eventually};
 use time::OffsetDateTime;
@@ -99,6 +99,25 @@ async fn no_statement_settles_anything_while_the_clocks_differ() {
     assert!(matches!(timers.fire(&fire, None).await.unwrap().items[&id("receipt:1")], ItemReply::Done(_)));
     assert!(SweepLock::acquire(&client).await.unwrap().is_some());
     assert!(register_order_location(&client, OrderLocation::Database).await.unwrap().is_none());
+    world.close().await;
+}
+
+/// A wrong clock would postpone the next step of the refund by its error.
+#[tokio::test(flavor = "multi_thread")]
+async fn no_refund_is_claimed_or_moved_on_while_the_clocks_differ() {
+    let world = World::without_broker().await;
+    make_settable(&world).await;
+    let refund =
+        "insert into refunds (refund_no, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason)
+                  values ('overdue-1', 'o-1', 'wechat', 'o-1', 't-1', 1999, 'CNY', 'late')";
+    world.execute(refund).await;
+    let refunds = Refunds::new(world.client(1, Purpose::Settle));
+    for (ahead_s, agrees) in [(7200, false), (0, true)] {
+        set_clock(&world, ahead_s).await;
+        let claimed = refunds.claim(&["wechat".to_owned()], 10, HOUR).await.unwrap();
+        assert_eq!(claimed.len(), usize::from(agrees));
+        assert_eq!(refunds.record("overdue-1", &RefundProgress::Succeeded(None)).await.unwrap(), agrees);
+    }
     world.close().await;
 }
 

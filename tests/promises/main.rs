@@ -4,6 +4,7 @@
 mod accounts;
 mod alipay;
 mod api;
+mod api_refusals;
 mod beside_overdue;
 mod clocks;
 mod closing;
@@ -70,5 +71,6 @@ mod unfinished_trades;
 mod upgrades;
 mod watch;
 mod watching;
+mod webhook_attempts;
 mod webhooks;
 mod wechat;

@@ -71,8 +71,10 @@ impl SharedTimers {
         trace: Option<&TraceParent>,
     ) -> Result<BatchOutcome<TimerId>, Interrupted> {
         let mut batch = BatchProgress::new(due);
-        // A round without open timers makes no calls.
         for _ in 0..ROUNDS_MAX {
+            if batch.open.is_empty() {
+                break;
+            }
             let open = std::mem::take(&mut batch.open);
             let loads = FailureIsolator::new(self, &self.loads, retry_until, "timers cannot be looked up");
             let loaded = loads.call(&open, |id| id, batch.settled.time, |part| self.timers.load(part).boxed()).await?;

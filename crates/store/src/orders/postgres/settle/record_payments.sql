@@ -50,7 +50,8 @@ found as materialized (
             limit 1) as kept,
            exists (select from payments p
                    where p.order_id = payment.id and p.gateway = payment.gateway and p.trade_no = payment.trade_no
-                     and p.state = 'paid' and p.transaction_id = payment.transaction_id offset 0) as is_recorded,
+                     and p.transaction_id = payment.transaction_id offset 0) as is_recorded,
+           -- Only a view can show an order twice. The check runs although nothing reads its result, because this part is materialized.
            case when count(*) over (partition by payment.id collate "C") > 1
                then overdue_refuse_copy('orders', payment.id) else true end as is_unique
     from payment
@@ -97,7 +98,7 @@ revivals as materialized (
     select overdue_lock_revivals($1::text[], array_agg(id order by paid_at, id), array_agg(paid_at order by paid_at, id)) as ids,
            set_config('overdue.writes_log', 'on', true)
     from classified
-    where first_verdict = 'late' and status = 'closed' and not is_counted
+    where first_verdict = 'late' and not is_counted
     having count(*) > 0
 ),
 judged as materialized (
@@ -110,7 +111,7 @@ settled as (
     set status = 'paid', paid_at = coalesce(judged.paid_at, clock_timestamp()), transaction_id = judged.transaction_id,
         closed_at = case when judged.verdict = 'due' then o.closed_at end
     from judged
-    where o.id = judged.id and judged.is_unique and (judged.status::text, judged.verdict) in (('pending', 'due'), ('closed', 'revived'))
+    where o.id = judged.id and (judged.status::text, judged.verdict) in (('pending', 'due'), ('closed', 'revived'))
     returning o.id, case judged.verdict when 'due' then 'paid' else 'revived' end as status, clock_timestamp() as now, o.paid_at,
         judged.amount_minor, judged.currency, judged.key, judged.gateway, judged.transaction_id,
         -- A remote order that the shop has revived is pending here for a moment, so only its log shows the close.
