@@ -70,9 +70,14 @@ impl Shop {
     /// Accepts the first event of a test, and waits until the process has counted it.
     async fn accept(&self, request: TcpStream) {
         answer(request, "204 X").await;
+        self.has_counted_one("delivered").await;
+    }
+
+    async fn has_counted_one(&self, outcome: &str) {
         let url = format!("{}/metrics", self.process.http_base().await);
         let metrics = async || reqwest::get(&url).await.unwrap().text().await.unwrap();
-        eventually("it is delivered", async || metrics().await.contains("outcome=\"delivered\"} 1")).await;
+        let line = format!("outcome=\"{outcome}\"}} 1");
+        eventually(&format!("an event is {outcome}"), async || metrics().await.contains(&line)).await;
     }
 
     /// Answers with a failure, and describes the consequence for the event.
@@ -161,6 +166,7 @@ async fn an_endpoint_that_requests_a_pause_completes_its_deliveries_and_receives
     shop.publish(1).await;
     shop.foreign.queue_holds(QUEUE, 0).await;
     assert_eq!(shop.fail(busy, "429 X\r\nretry-after: 7200").await, "attempt 3 in hours");
+    shop.has_counted_one("retried").await;
     shop.accept(slow).await;
     tokio::select! {
         () = is_not_consumed(&shop.foreign, QUEUE) => {}

@@ -14,13 +14,13 @@ use crate::knowledge::{Knowledge, Probe};
 use crate::slot::{Slot, Switches, side_by_side};
 use crate::tree::Test;
 
-/// Tests that are tried with a guard in the last round, before it counts as not noticed. The next run tries others.
+/// Tests with servers that are tried with a guard in one round. The next round, or the next run, tries others.
 const TRIALS_MAX: usize = 12;
-/// The same in earlier rounds, while better tests may still be found.
+/// The same while only some of the promises are probed, so that better ones may still be found.
 const EARLY_TRIALS_MAX: usize = 4;
 /// Tests that are probed before the next trials, for each guard that is left. A sample then needs only some of the tests.
 const PROBES_PER_GUARD: usize = 10;
-const PROBES_MIN: usize = 100;
+const PROBES_MIN: usize = 50;
 /// Time limit of a test whose duration is unknown.
 const FIRST_LIMIT_S: f64 = 90.0;
 
@@ -58,7 +58,8 @@ impl Search<'_> {
             eprintln!("{} guards are left, and {} tests to probe", left.len(), tests.len());
             tests.truncate(count);
             side_by_side(self.slots, &tests, |slot, test| self.probe(slot, test))?;
-            let trials_max = if is_last_round { TRIALS_MAX } else { EARLY_TRIALS_MAX };
+            let is_early = !is_last_round && tests.iter().all(|test| test.needs_broker());
+            let trials_max = if is_early { EARLY_TRIALS_MAX } else { TRIALS_MAX };
             side_by_side(self.slots, &left, |slot, guard| self.try_without(slot, guard, trials_max))?;
             if is_last_round {
                 return Ok(());
@@ -67,7 +68,7 @@ impl Search<'_> {
     }
 
     /// Returns the tests that were not probed yet, or not since a guard was added to code that they run. Fast tests
-    /// come first. The others take turns by file, so that much code is reached early.
+    /// come first, then those named like the file of a guard. Files take turns, so that much code is reached early.
     fn tests_to_probe(&self, left: &[&Guard]) -> Vec<&Test> {
         let known = self.known();
         let is_outdated = |probe: &Probe| {
@@ -82,7 +83,8 @@ impl Search<'_> {
         let mut counts = BTreeMap::new();
         tests.sort_by_cached_key(|test| {
             let module = test.name.rsplit_once("::").map(|(module, _)| module);
-            (test.needs_broker(), *counts.entry(module).and_modify(|count| *count += 1).or_insert(0))
+            let is_unrelated = !left.iter().any(|guard| test.is_named_like(&guard.file));
+            (test.needs_broker(), is_unrelated, *counts.entry(module).and_modify(|count| *count += 1).or_insert(0))
         });
         tests
     }
@@ -104,8 +106,9 @@ impl Search<'_> {
     }
 
     fn try_without(&self, slot: &Slot, guard: &Guard, trials_max: usize) -> Result<()> {
-        for _ in 0..trials_max {
-            let Some((test, seconds)) = self.next_trial(guard) else { break };
+        let mut counted = 0;
+        while let Some((test, seconds)) = self.next_trial(guard).filter(|_| counted < trials_max) {
+            counted += usize::from(test.needs_database());
             // Without a guard, a test often waits for something that never happens.
             let passes = |switches| Ok::<_, Error>(slot.run(test, switches, 15.0 + 3.0 * seconds)?.has_passed);
             // A test with a broker must fail twice, so that a stall of the machine does not count.

@@ -60,6 +60,7 @@ impl Slot {
         let mut command = Command::new("timeout");
         command.args(["--signal=KILL", &format!("{limit_s:.0}")]).arg(&test.program).args(["--exact", name]);
         command.current_dir(&test.folder).env("GUARDS_FOLDER", &self.folder).env("RUST_BACKTRACE", "0");
+        command.env("CARGO_MANIFEST_DIR", &test.folder);
         // A property test would otherwise store the case that fails without a guard, and repeat it in all later runs.
         command.env("PROPTEST_DISABLE_FAILURE_PERSISTENCE", "1").env("PROPTEST_MAX_SHRINK_ITERS", "0");
         let begun = Instant::now();

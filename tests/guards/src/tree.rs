@@ -36,9 +36,20 @@ pub struct Test {
 }
 
 impl Test {
-    /// Returns true for the tests of the promises, which take seconds. Most others take milliseconds.
+    /// Returns true for the tests of the promises, which take seconds.
     pub fn needs_broker(&self) -> bool {
         self.name.starts_with("promises/")
+    }
+
+    /// Returns false for unit tests, most of which take milliseconds.
+    pub fn needs_database(&self) -> bool {
+        self.needs_broker() || self.name.starts_with("statements/")
+    }
+
+    /// Returns true if the first word of the test's file stands in this path, as `timer` of `timer_service.rs` does in
+    /// `api/src/timers.rs`.
+    pub fn is_named_like(&self, path: &str) -> bool {
+        self.name.split(['/', ':', '_']).nth(1).is_some_and(|word| path.contains(word.trim_end_matches('s')))
     }
 }
 

@@ -26,6 +26,12 @@ async fn orders_are_loaded_again_when_the_time_of_the_last_load_is_too_old() {
 }
 
 #[tokio::test]
+async fn orders_are_loaded_again_after_a_batch_in_which_none_was_closed() {
+    let settle_closed = async |resolver: &Resolver| drop(resolver.settle(&due(&["1"]), &context()).await.unwrap());
+    assert!(loads_next(OrderSource::PaymentQueue, true, settle_closed).await);
+}
+
+#[tokio::test]
 async fn orders_are_loaded_again_after_a_batch_without_orders() {
     let settle_none = async |resolver: &Resolver| drop(resolver.settle(&due(&[]), &context()).await.unwrap());
     assert!(loads_next(OrderSource::PaymentQueue, true, settle_none).await);
