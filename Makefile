@@ -10,6 +10,8 @@ export CARGO_INCREMENTAL ?= 0
 # Tests wait for deadlines most of their time, so that four a core keep it busy.
 TESTS := RUST_TEST_THREADS=$$(($$(nproc) * 4)) $(LOCAL) $(CARGO) test
 BENCH := scripts/bench
+# Stops the servers that a killed `make guards` has left.
+GUARDS_DOWN := test ! -d .local/guards || OVERDUE_LOCAL_DIR="$$PWD/.local/guards" scripts/local down
 # Whose servers `make test-servers` takes.
 DEBIAN ?= forky
 # Number of conditions that `make guards` removes.
@@ -25,12 +27,14 @@ up: ## start a private RabbitMQ and PostgreSQL under .local/
 	@scripts/local up
 
 down: ## stop both servers and keep their data
+	@$(GUARDS_DOWN)
 	@scripts/local down
 
 status: ## show which servers run
 	@scripts/local status
 
 clean: ## stop both servers and delete .local/
+	@$(GUARDS_DOWN)
 	@scripts/local clean
 
 env: ## print the settings that connect to them, as shell exports
@@ -73,7 +77,7 @@ fuzz: ## parse random messages for a minute
 	scripts/fuzz 60
 
 guards: ## remove conditions one at a time, and list those that no test misses: twenty, or SAMPLE=all; FILES=timers/ selects files
-	@scripts/guards $(if $(filter-out all,$(SAMPLE)),--sample $(SAMPLE)) $(FILES)
+	@scripts/guards $(if $(filter-out all,$(SAMPLE)),--sample $(SAMPLE)) $(if $(SEED),--seed $(SEED)) $(FILES)
 
 test-schedules: build ## close ten thousand orders with random payments at two gateways while processes are killed
 	OVERDUE_TEST_SEED=$${OVERDUE_TEST_SEED:-$$(date +%s)} OVERDUE_TEST_SCHEDULES=10000 \

@@ -147,8 +147,11 @@ async fn after_ten_failures_in_a_row_events_wait_and_use_no_attempts() {
     let mut shop = Shop::start(16).await;
     shop.accept(shop.request(0).await).await;
     let (refused, failed) = (shop.request(1).await, shop.request(1).await);
+    let mut failing = Vec::new();
     for _ in 0..10 {
-        let request = shop.request(1).await;
+        failing.push(shop.request(1).await);
+    }
+    for request in failing {
         assert_eq!(shop.fail(request, "500 X").await, "attempt 3 in minutes");
     }
     assert_eq!(shop.fail(refused, "422 X").await, "attempt 2 in hours", "other events serve as probes");

@@ -59,14 +59,16 @@ pub(crate) async fn prepare_servers() {
                 delete_vhost(name).await;
             }
         }
-        // The lock keeps other slots from copying a template that is not complete. It ends with the connection.
+        // The lock ends with the connection. The template gets its name last, because this process may be killed.
         execute(&mut admin, "select pg_advisory_lock(4712)").await;
         if !databases(&mut admin).await.contains(&template()) {
-            execute(&mut admin, &format!("create database {}", template())).await;
-            let url = with_path(&env("OVERDUE_DATABASE_URL"), &template());
+            let draft = new_name();
+            execute(&mut admin, &format!("create database {draft}")).await;
+            let url = with_path(&env("OVERDUE_DATABASE_URL"), &draft);
             let mut connection = PgConnection::connect(&url).await.expect("the template");
             database::migrate(&mut connection).await.expect("the migrations apply");
             connection.close().await.expect("the template is free to be copied");
+            execute(&mut admin, &format!("alter database {draft} rename to {}", template())).await;
         }
     };
     PREPARED.get_or_init(prepare).await;

@@ -45,6 +45,8 @@ pub struct World {
     timeouts: String,
     /// The topology with which the virtual host was made; a world without one has none.
     declared: Option<Topology>,
+    /// False if the world has only a database.
+    has_vhost: bool,
     /// How long roles inside the test let the database be silent.
     pub answer_timeout: Duration,
     /// How long a statement of a worker inside the test may take.
@@ -111,7 +113,7 @@ impl World {
     /// A world that has only a database, for tests of statements and functions.
     pub async fn without_broker() -> Self {
         prepare_servers().await;
-        Self::at(new_name(), &[]).await
+        Self { has_vhost: false, ..Self::at(new_name(), &[]).await }
     }
 
     async fn at(name: String, timeouts: &[&str]) -> Self {
@@ -130,6 +132,7 @@ impl World {
             lanes,
             timeouts,
             declared: None,
+            has_vhost: true,
             answer_timeout: Duration::from_secs(35),
             statement_timeout: Duration::from_secs(30),
             orders: AtomicU32::new(0),
@@ -144,7 +147,7 @@ impl World {
             Some(topology) => vhosts::give_back(&self.vhost, topology).await,
             None => false,
         };
-        if !kept {
+        if self.has_vhost && !kept {
             delete_vhost(&self.vhost).await;
         }
     }

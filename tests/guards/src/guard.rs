@@ -58,8 +58,13 @@ impl<'a> Found<'a> {
 
     /// Adds the condition at these bytes, and returns its number.
     pub fn add(&mut self, bytes: Range<usize>) -> GuardId {
+        self.add_as("", bytes)
+    }
+
+    /// Adds a guard whose text begins with a label, and returns its number.
+    pub fn add_as(&mut self, label: &str, bytes: Range<usize>) -> GuardId {
         let name = |text: &str| text.chars().take(NAMING_CHARACTERS).collect::<String>();
-        let text = self.source[bytes.clone()].split_whitespace().collect::<Vec<_>>().join(" ");
+        let text = label.to_owned() + &self.source[bytes.clone()].split_whitespace().collect::<Vec<_>>().join(" ");
         let equal_before = self.guards.iter().filter(|guard| name(&guard.text) == name(&text)).count();
         // The number must fit into an `integer` of PostgreSQL.
         let id = crc32fast::hash(format!("{} {} {equal_before}", self.file, name(&text)).as_bytes()) >> 1;

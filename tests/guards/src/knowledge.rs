@@ -19,6 +19,8 @@ pub struct Knowledge {
     pub trials: BTreeMap<GuardId, Trials>,
     /// Number of the current run.
     pub run: u32,
+    /// Checksum of the code with which the trials were made.
+    checksum: u32,
 }
 
 /// What the guards did during a test.
@@ -26,8 +28,6 @@ pub struct Knowledge {
 pub struct Probe {
     /// Checksum of the test's file.
     pub checksum: u32,
-    /// Checksum of the latest code with which it has passed.
-    pub passed_with: u32,
     /// Run in which it was probed.
     pub run: u32,
     /// Duration of the test; none if it fails although no guard is gone, so that it proves nothing.
@@ -49,27 +49,33 @@ pub struct Trials {
     pub passed: BTreeSet<String>,
     /// The test that failed.
     pub noticed_by: Option<String>,
-    /// Checksum of the code with which it failed.
-    pub checksum: u32,
+    /// The test that failed with earlier code, until it is tried again.
+    pub noticed_before_by: Option<String>,
 }
 
 impl Knowledge {
-    /// Reads the file, and forgets what it says about tests that have changed or were broken. A missing or damaged file
-    /// counts as empty.
-    pub fn load(file: &Path, guards: &[Guard], tests: &[Test]) -> Self {
+    /// Reads the file. Trials with other code become hints. A missing or damaged file counts as empty.
+    pub fn load(file: &Path, guards: &[Guard], checksum: u32) -> Self {
         let text = fs::read(file).unwrap_or_default();
         let mut known: Self = serde_json::from_slice(&text).unwrap_or_default();
+        let has_changed = std::mem::replace(&mut known.checksum, checksum) != checksum;
         known.run += 1;
-        known
-            .probes
-            .retain(|name, probe| tests.iter().any(|test| test.name == *name && test.checksum == probe.checksum));
-        known.probes.retain(|_, probe| probe.seconds.is_some());
         known.trials.retain(|id, _| guards.iter().any(|guard| guard.id == *id));
         for guard in guards {
             let trials = known.trials.entry(guard.id).or_insert(Trials { first_run: known.run, ..Trials::default() });
-            trials.passed.retain(|name| known.probes.contains_key(name));
+            if has_changed {
+                trials.passed.clear();
+                trials.noticed_before_by = trials.noticed_by.take().or(trials.noticed_before_by.take());
+            }
         }
         known
+    }
+
+    /// Forgets the probes of tests that are gone, have changed or were broken.
+    pub fn forget_old_probes(&mut self, tests: &[Test]) {
+        self.probes.retain(|name, probe| {
+            probe.seconds.is_some() && tests.iter().any(|test| test.name == *name && test.checksum == probe.checksum)
+        });
     }
 
     /// Replaces the file in one step.
@@ -79,10 +85,14 @@ impl Knowledge {
         Ok(fs::rename(new, file)?)
     }
 
-    /// Returns the test that notices the guard in the code with this checksum.
-    pub fn noticed_by(&self, guard: &Guard, checksum: u32) -> Option<&str> {
-        let trials = &self.trials[&guard.id];
-        trials.noticed_by.as_deref().filter(|_| trials.checksum == checksum)
+    /// Returns the test that notices the guard.
+    pub fn noticed_by(&self, guard: &Guard) -> Option<&str> {
+        self.trials[&guard.id].noticed_by.as_deref()
+    }
+
+    /// Returns true if a test notices the guard, or did so with earlier code.
+    pub fn was_noticed(&self, guard: &Guard) -> bool {
+        self.noticed_by(guard).is_some() || self.trials[&guard.id].noticed_before_by.is_some()
     }
 
     /// Returns the test that is most likely to notice the guard at little cost, of those that were not tried yet.
@@ -90,7 +100,7 @@ impl Knowledge {
         let trials = &self.trials[&guard.id];
         let cost = |(name, probe): (&String, &Probe)| {
             let seconds = probe.seconds.filter(|_| !trials.passed.contains(name))?;
-            if trials.noticed_by.as_ref() == Some(name) {
+            if trials.noticed_before_by.as_ref() == Some(name) {
                 return Some(0.0);
             }
             // Tests of one file tend to be blind in the same way.

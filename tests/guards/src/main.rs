@@ -9,6 +9,8 @@ mod search;
 mod slot;
 mod tree;
 
+use std::io::Write as _;
+use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Mutex;
@@ -27,26 +29,29 @@ const RUST_GUARDS: usize = 200;
 
 /// Removes conditions one at a time, and lists those that no test misses.
 #[derive(Parser)]
-#[command(name = "scripts/guards")]
+#[command(bin_name = "scripts/guards")]
 struct Arguments {
     /// Take all guards of the files whose path contains one of these texts. Without them: all in SQL, and 200 in Rust
     files: Vec<String>,
     /// Take only so many of the guards, at random
     #[arg(long)]
-    sample: Option<usize>,
-    /// Seed of the random choices
+    sample: Option<NonZeroUsize>,
+    /// Seed of the random choices: the sample, and the 200 in Rust
     #[arg(long, default_value_t = 1)]
     seed: u32,
     /// Skip the guards that were noticed before, even if the code has changed since
     #[arg(long)]
     unnoticed: bool,
+    /// Only list the guards
+    #[arg(long)]
+    list: bool,
     /// Folder of the slots, as the database knows it
-    #[arg(long, hide = true)]
-    slots: PathBuf,
+    #[arg(long, hide = true, required_unless_present = "list")]
+    slots: Option<PathBuf>,
 }
 
 impl Arguments {
-    fn choose(&self, guards: &[Guard]) -> Result<Vec<Guard>> {
+    fn choose(&self, guards: &[Guard], known: &Knowledge) -> Result<Vec<Guard>> {
         let mut chosen = guards.to_vec();
         if self.files.is_empty() {
             let (sql, rust): (Vec<_>, Vec<_>) = chosen.into_iter().partition(Guard::is_sql);
@@ -61,29 +66,45 @@ impl Arguments {
             }
             chosen.retain(|guard| self.files.iter().any(|part| guard.file.contains(part)));
         }
+        chosen.retain(|guard| !self.unnoticed || !known.was_noticed(guard));
         // With the same seed, a sample would prefer the guards in Rust, which were drawn with it already.
-        Ok(draw(chosen, self.sample.unwrap_or(usize::MAX), !self.seed))
+        Ok(draw(chosen, self.sample.map_or(usize::MAX, usize::from), !self.seed))
     }
 }
 
-fn main() -> Result<ExitCode> {
-    let arguments = Arguments::parse();
+fn main() -> ExitCode {
+    run(&Arguments::parse()).unwrap_or_else(|error| {
+        eprintln!("error: {error:#}");
+        ExitCode::from(2)
+    })
+}
+
+fn run(arguments: &Arguments) -> Result<ExitCode> {
     let folder = std::env::current_dir()?.join("target/guards");
-    let tree = Tree::copy(folder.join("tree")).context("cannot copy the repository")?;
-    let mut guards = arguments.choose(&tree.guards)?;
-    let tests = tree.build(&folder.join("programs")).context("cannot build the copy with switches")?;
+    let tree = Tree::copy(folder.join("tree")).context("cannot copy the files that git lists; work in a clone")?;
     let file = folder.join("knowledge.json");
-    let known = Knowledge::load(&file, &tree.guards, &tests);
-    if arguments.unnoticed {
-        guards.retain(|guard| known.trials[&guard.id].noticed_by.is_none());
+    let mut known = Knowledge::load(&file, &tree.guards, tree.checksum);
+    let mut guards = arguments.choose(&tree.guards, &known)?;
+    let Some(slots) = &arguments.slots else {
+        guards.sort_by(|a, b| (&a.file, a.line).cmp(&(&b.file, b.line)));
+        let list: String = guards.iter().map(|guard| guard.describe() + "\n").collect();
+        // The reader may be `head`.
+        let _ = std::io::stdout().write_all(list.as_bytes());
+        return Ok(ExitCode::SUCCESS);
+    };
+    if guards.is_empty() {
+        println!("All these guards were noticed before.");
+        return Ok(ExitCode::SUCCESS);
     }
-    let (slots, known) = (&arguments.slots, Mutex::new(known));
-    let search = Search { guards: &tree.guards, checksum: tree.checksum, tests: &tests, slots, file: &file, known };
+    let tests = tree.build(&folder.join("programs")).context("cannot build the copy with switches")?;
+    known.forget_old_probes(&tests);
+    let search = Search { guards: &tree.guards, tests: &tests, slots, file: &file, known: Mutex::new(known) };
     search.run(&guards)?;
     let known = search.known();
-    let report = Report::new(&guards, &known, tree.checksum);
+    let report = Report::new(&guards, &known);
     std::fs::write(folder.join("report.txt"), report.details())?;
     print!("{}", report.summary());
     println!("target/guards/report.txt names the test that noticed each guard.");
-    Ok(if report.has_passed() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    // The guards that are left over say nothing about the score.
+    Ok(if arguments.unnoticed || report.has_passed() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }

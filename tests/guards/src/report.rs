@@ -16,9 +16,9 @@ pub struct Report<'a> {
 }
 
 impl<'a> Report<'a> {
-    /// Collects the results for the code with this checksum.
-    pub fn new(guards: &'a [Guard], known: &'a Knowledge, checksum: u32) -> Self {
-        let mut results: Vec<_> = guards.iter().map(|guard| (guard, known.noticed_by(guard, checksum))).collect();
+    /// Collects the results of these guards.
+    pub fn new(guards: &'a [Guard], known: &'a Knowledge) -> Self {
+        let mut results: Vec<_> = guards.iter().map(|guard| (guard, known.noticed_by(guard))).collect();
         results.sort_by_key(|(guard, _)| (&guard.file, guard.line));
         Self { results, known }
     }
@@ -29,7 +29,7 @@ impl<'a> Report<'a> {
         100 * noticed >= SCORE_MIN * all && critical.0 == critical.1
     }
 
-    /// Returns the guards that were not noticed, and the score.
+    /// Returns the guards that were not noticed, the tests that were of no use, and the score.
     pub fn summary(&self) -> String {
         let mut text = String::new();
         for (guard, _) in self.results.iter().filter(|(_, test)| test.is_none()) {
@@ -38,6 +38,9 @@ impl<'a> Report<'a> {
                 count => format!("tests that pass without it: {count}"),
             };
             let _ = writeln!(text, "not noticed: {}\n             {why}", guard.describe());
+        }
+        for (name, _) in self.known.probes.iter().filter(|(_, probe)| probe.seconds.is_none()) {
+            let _ = writeln!(text, "left out, because it fails in the copy with switches: {name}");
         }
         let kinds = [
             ("in SQL", self.count(Guard::is_sql)),
@@ -51,14 +54,12 @@ impl<'a> Report<'a> {
         text + &format!("{noticed} of {all} guards noticed: {} of 100\n", 100 * noticed / all.max(1))
     }
 
-    /// Returns all guards, each with the test that noticed it, and the tests that were of no use.
+    /// Returns all guards, each with the test that noticed it.
     pub fn details(&self) -> String {
         let line = |(guard, test): &(&Guard, Option<&str>)| {
             format!("{}\n    {}\n", guard.describe(), test.unwrap_or("NOT NOTICED"))
         };
-        let broken = self.known.probes.iter().filter(|(_, probe)| probe.seconds.is_none());
-        let broken = broken.map(|(name, _)| format!("left out, because it fails with all guards: {name}\n"));
-        self.results.iter().map(line).chain(broken).collect()
+        self.results.iter().map(line).collect()
     }
 
     /// Counts the guards of a kind: those that were noticed, and all.

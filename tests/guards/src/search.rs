@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use anyhow::{Context as _, Error, Result};
+use anyhow::{Error, Result};
 
 use crate::guard::Guard;
 use crate::knowledge::{Knowledge, Probe};
@@ -28,8 +28,6 @@ const FIRST_LIMIT_S: f64 = 90.0;
 pub struct Search<'a> {
     /// All its guards.
     pub guards: &'a [Guard],
-    /// Checksum of its code.
-    pub checksum: u32,
     /// Its tests.
     pub tests: &'a [Test],
     /// Folder of the slots.
@@ -45,7 +43,7 @@ impl Search<'_> {
     pub fn run(&self, chosen: &[Guard]) -> Result<()> {
         let mut left: Vec<&Guard> = chosen.iter().collect();
         loop {
-            left.retain(|guard| self.known().noticed_by(guard, self.checksum).is_none());
+            left.retain(|guard| self.known().noticed_by(guard).is_none());
             if left.is_empty() {
                 return Ok(());
             }
@@ -98,8 +96,7 @@ impl Search<'_> {
             if is_sensitive && !reached.is_empty() { slot.run(test, Switches::On, FIRST_LIMIT_S)? } else { probed };
         let (checksum, seconds) = (test.checksum, run.has_passed.then_some(run.seconds));
         let mut known = self.known();
-        let probe =
-            Probe { checksum, passed_with: self.checksum, run: known.run, seconds, is_sensitive, reached, decided };
+        let probe = Probe { checksum, run: known.run, seconds, is_sensitive, reached, decided };
         known.probes.insert(test.name.clone(), probe);
         // Most tests take less time than storing does.
         if run.seconds > 1.0 { known.store(self.file) } else { Ok(()) }
@@ -111,24 +108,20 @@ impl Search<'_> {
             counted += usize::from(test.needs_database());
             // Without a guard, a test often waits for something that never happens.
             let passes = |switches| Ok::<_, Error>(slot.run(test, switches, 15.0 + 3.0 * seconds)?.has_passed);
-            // A test with a broker must fail twice, so that a stall of the machine does not count.
-            let has_passed =
-                passes(Switches::Gone(guard.id))? || test.needs_broker() && passes(Switches::Gone(guard.id))?;
-            // A test that has passed only with older code may now fail for another reason.
-            let is_proven = self.known().probes[&test.name].passed_with == self.checksum;
-            let is_broken = !has_passed && !is_proven && !passes(Switches::On)?;
+            // A test must pass between two failures, so that neither a stall of the machine nor a fault of its own counts.
+            let has_failed = !passes(Switches::Gone(guard.id))?;
+            let is_broken = has_failed && !passes(Switches::On)?;
+            let has_noticed = has_failed && !is_broken && !passes(Switches::Gone(guard.id))?;
             let known = &mut *self.known();
-            let (probe, trials) = (known.probes.get_mut(&test.name), known.trials.entry(guard.id).or_default());
-            let probe = probe.context("the probe of a test")?;
-            trials.noticed_by = None;
-            if is_broken {
-                probe.seconds = None;
-            } else if has_passed {
-                trials.passed.insert(test.name.clone());
-            } else {
-                (trials.noticed_by, trials.checksum) = (Some(test.name.clone()), self.checksum);
-                probe.passed_with = self.checksum;
+            let trials = known.trials.entry(guard.id).or_default();
+            trials.noticed_before_by = None;
+            if has_noticed {
+                trials.noticed_by = Some(test.name.clone());
                 break;
+            } else if is_broken {
+                known.probes.entry(test.name.clone()).and_modify(|probe| probe.seconds = None);
+            } else {
+                trials.passed.insert(test.name.clone());
             }
         }
         self.known().store(self.file)

@@ -95,7 +95,8 @@ fn check_servers() -> Result<()> {
 
 /// Does the work for each item, in as many slots as keep the machine busy. Tests wait most of their time.
 pub fn side_by_side<T: Sync>(folder: &Path, items: &[T], work: impl Fn(&Slot, &T) -> Result<()> + Sync) -> Result<()> {
-    let count = 6 * std::thread::available_parallelism().map_or(1, usize::from);
+    // More tests at a time would use up the connections of PostgreSQL.
+    let count = (6 * std::thread::available_parallelism().map_or(1, usize::from)).min(18);
     let items = Mutex::new(items.iter());
     let next = || items.lock().unwrap_or_else(PoisonError::into_inner).next();
     let work_off = |number| {

@@ -1,7 +1,7 @@
 //! Gives a switch to the conditions of Rust. The function that is called stands in `switch/switch.rs`.
 //!
-//! A guard is gone if it no longer has an effect: an early return is never taken, a side of `||` is false, and a side
-//! of `&&`, the guard of a match arm and any other comparison are true.
+//! A condition is gone if it is false beside `||`, and true elsewhere. A branch is gone if it is never taken: an early
+//! return, a match arm with a guard, or an `if` with a comparison or `&&`.
 
 use syn::spanned::Spanned as _;
 use syn::visit::{self, Visit};
@@ -43,6 +43,17 @@ impl Rewrite<'_, '_> {
             }
         }
     }
+
+    /// Adds a switch with which the branch of this condition is never taken.
+    fn branch(&mut self, condition: &Expr) {
+        // Each side of `||` can be switched off already.
+        if matches!(condition, Expr::Binary(both) if matches!(both.op, BinOp::Or(_))) {
+            return;
+        }
+        let bytes = condition.span().byte_range();
+        let id = self.found.add_as("the branch of ", bytes.clone());
+        self.insertions.push((bytes.end, format!(" && crate::guards::holds({id}, false, true)")));
+    }
 }
 
 impl<'ast> Visit<'ast> for Rewrite<'_, '_> {
@@ -62,16 +73,16 @@ impl<'ast> Visit<'ast> for Rewrite<'_, '_> {
     }
 
     fn visit_expr_if(&mut self, branch: &'ast ExprIf) {
-        if !leaves(&branch.then_branch) {
-            return visit::visit_expr_if(self, branch);
+        let is_early_return = leaves(&branch.then_branch);
+        match &*branch.cond {
+            // An early return that is always taken fails nearly every test, and proves nothing.
+            Expr::Binary(both) if is_early_return && !matches!(both.op, BinOp::And(_) | BinOp::Or(_)) => {
+                visit::visit_expr_binary(self, both);
+            }
+            condition => self.visit_expr(condition),
         }
-        if let Expr::Let(binding) = &*branch.cond {
-            let bytes = binding.span().byte_range();
-            let id = self.found.add(bytes.clone());
-            self.visit_expr(&binding.expr);
-            self.insertions.push((bytes.end, format!(" && crate::guards::holds({id}, false, true)")));
-        } else {
-            self.condition(&branch.cond, false);
+        if is_early_return || matches!(&*branch.cond, Expr::Binary(_)) {
+            self.branch(&branch.cond);
         }
         self.visit_block(&branch.then_branch);
         if let Some((_, otherwise)) = &branch.else_branch {
@@ -82,6 +93,7 @@ impl<'ast> Visit<'ast> for Rewrite<'_, '_> {
     fn visit_arm(&mut self, arm: &'ast Arm) {
         if let Some((_, guard)) = &arm.guard {
             self.condition(guard, true);
+            self.branch(guard);
         }
         self.visit_expr(&arm.body);
     }
@@ -134,12 +146,23 @@ mod tests {
     }
 
     #[test]
-    fn an_early_return_is_not_taken_and_other_conditions_have_no_effect() {
-        assert_eq!(switched("fn f() { if a < b { return; } }"), "fn f() { if [false, a < b) { return; } }");
+    fn each_condition_can_lose_its_effect() {
         assert_eq!(switched("fn f() { a && (b || c) }"), "fn f() { [true, a) && ([false, b) || [false, c)) }");
-        assert_eq!(switched("fn f() { match a { _ if b => c } }"), "fn f() { match a { _ if [true, b) => c } }");
         assert_eq!(switched("fn f() { a && g(|é| é == 1) }"), "fn f() { [true, a) && [true, g(|é| [true, é == 1))) }");
-        assert_eq!(switched("fn f() { if let A = a { break } }"), "fn f() { if let A = a && [false, true) { break } }");
+    }
+
+    #[test]
+    fn each_branch_with_a_guard_can_be_left_out() {
+        for (code, expected) in [
+            ("if a < b { return; }", "if a < b && [false, true) { return; }"),
+            ("if let A = a { break }", "if let A = a && [false, true) { break }"),
+            ("if a && b { continue }", "if [true, a) && [true, b) && [false, true) { continue }"),
+            ("if a || b { return }", "if [false, a) || [false, b) { return }"),
+            ("if a == b { c() }", "if [true, a == b) && [false, true) { c() }"),
+            ("match a { _ if b => c }", "match a { _ if [true, b) && [false, true) => c }"),
+        ] {
+            assert_eq!(switched(&format!("fn f() {{ {code} }}")), format!("fn f() {{ {expected} }}"));
+        }
     }
 
     #[test]

@@ -103,10 +103,11 @@ fn condition_end(tokens: &[Token], first: usize) -> usize {
     tokens.len()
 }
 
+/// Returns true for a string that begins like a statement, or is a part of one with a parameter.
 fn is_statement_in_string(token: &Token) -> bool {
-    ["'select ", "'with ", "'insert into ", "'update ", "'delete from "]
-        .iter()
-        .any(|start| token.text.starts_with(start))
+    let Some(text) = token.text.strip_prefix('\'') else { return false };
+    let starts = ["select ", "with ", "insert into ", "update ", "delete from "];
+    starts.iter().any(|start| text.starts_with(start)) || text.contains("$1")
 }
 
 #[cfg(test)]
@@ -144,6 +145,7 @@ mod tests {
     #[test]
     fn subqueries_and_statements_in_strings_have_guards_of_their_own() {
         assert_eq!(conditions("where a and exists (select where b and c)"), ["exists (select where b and c)", "c"]);
+        assert_eq!(conditions("format('a = $1 and b')"), ["b"]);
         assert_eq!(conditions("execute 'select where a and b = ''x and y'' and c' into d"), ["b = ''x and y''", "c"]);
     }
 

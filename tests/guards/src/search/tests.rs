@@ -44,14 +44,16 @@ impl Scene {
         let (guards, tests) = ([1, 2, 3].map(guard), ["broken", "idle", "strict"].map(test));
         let file = folder.join("knowledge.json");
         fs::write(folder.join("runs"), "").unwrap();
-        let known = Mutex::new(Knowledge::load(&file, &guards, &tests));
-        let search = Search { guards: &guards, checksum, tests: &tests, slots: folder, file: &file, known };
+        let mut known = Knowledge::load(&file, &guards, checksum);
+        known.forget_old_probes(&tests);
+        let search = Search { guards: &guards, tests: &tests, slots: folder, file: &file, known: Mutex::new(known) };
         search.run(&guards).unwrap();
         let runs = fs::read_to_string(folder.join("runs")).unwrap();
         let mut trials: Vec<String> = runs.lines().filter(|run| !run.ends_with(' ')).map(str::to_owned).collect();
         trials.sort();
+        trials.dedup();
         let known = search.known();
-        let report = Report::new(&guards, &known, checksum);
+        let report = Report::new(&guards, &known);
         assert!(!report.has_passed());
         (report.summary(), trials)
     }
@@ -74,9 +76,9 @@ fn a_guard_is_tried_only_where_it_decides_and_noticed_only_by_a_test_that_passes
 #[test]
 fn a_run_goes_on_where_the_last_one_stopped_and_checks_again_after_a_change() {
     let scene = Scene::new("again");
-    let (summary, _) = scene.search(1);
+    let (summary, trials) = scene.search(1);
     assert_eq!(scene.search(1), (summary.clone(), Vec::new()));
-    assert_eq!(scene.search(2), (summary, vec!["strict 1".to_owned()]));
+    assert_eq!(scene.search(2), (summary, trials));
 }
 
 #[test]
