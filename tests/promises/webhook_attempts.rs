@@ -1,7 +1,7 @@
 //! The consequences of an endpoint's answers, for the event and for further deliveries. The tests answer each request
 //! themselves, so that the order of the answers is fixed.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures_util::StreamExt;
 use lapin::options::{BasicConsumeOptions, BasicGetOptions, QueueBindOptions, QueueDeclareOptions};
@@ -177,6 +177,20 @@ async fn an_endpoint_that_requests_a_pause_completes_its_deliveries_and_receives
     }
     shop.foreign.queue_holds(QUEUE, 1).await;
     shop.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_rate_limit_of_an_endpoint_is_kept() {
+    let (world, receiver) = (World::new().await, Receiver::start().await);
+    let file = EndpointFile::with(&world, &[endpoint("shop", &receiver.url(), "per_second = 1")]);
+    let process = start(&world, &file, &[]).await;
+    let begun = Instant::now();
+    announce(&world, (0..5).map(|number| format!("e-{number}"))).await;
+    eventually("all have arrived", async || receiver.received().len() == 5).await;
+    // A slow machine can only take longer.
+    assert!(begun.elapsed() >= Duration::from_secs(4), "{:?}", begun.elapsed());
+    process.kill().await;
+    world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -104,7 +104,7 @@ async fn pruning_is_recorded_only_if_it_reaches_further_than_before() {
 }
 
 #[tokio::test]
-async fn a_trade_that_was_opened_meanwhile_outlives_its_order() {
+async fn a_trade_or_refund_that_was_opened_meanwhile_outlives_its_order() {
     let world = paid_long_ago("old").await;
     arrange(
         &world,
@@ -112,8 +112,12 @@ async fn a_trade_that_was_opened_meanwhile_outlives_its_order() {
          values ('old', 'wechat', 'open', 'open'), ('old', 'wechat', 'closed', 'closed'), ('old', 'none', 'no-gateway', 'open')",
     )
     .await;
+    let refunds = "insert into refunds (refund_no, state, succeeded_at, order_id, gateway, trade_no, reason)
+        select *, 'old', 'wechat', 'closed', 'late' from (values ('arrived', 'succeeded', now()), ('open', 'needs_person', null)) cases";
+    arrange(&world, refunds).await;
     world.execute("select overdue_delete_orders('{old}')").await;
     assert_eq!(texts(&world, "select trade_no from payments").await, ["open"]);
+    assert_eq!(texts(&world, "select refund_no from refunds").await, ["open"]);
     assert_eq!(world.number("select count(*) from orders").await, 0);
     world.close().await;
 }

@@ -158,5 +158,7 @@ mod tests {
             let is_401 = response.status() == StatusCode::UNAUTHORIZED;
             assert_eq!(response.headers().contains_key(WWW_AUTHENTICATE), is_401, "{kind:?}");
         }
+        let notification = Problem::new(ProblemKind::NotificationRefused, "").into_response();
+        assert_eq!(notification.headers()[WWW_AUTHENTICATE], "Signature");
     }
 }

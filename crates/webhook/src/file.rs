@@ -172,6 +172,7 @@ mod tests {
             (with(&format!("keys = [\"{KEY}\"]\ncontent_type = \"json\"")), "content_type must be"),
             (format!("{0}{0}", with(&format!("keys = [\"{KEY}\"]"))), "two endpoints have the name crm"),
             ("endpoint = 1".to_owned(), "line 1"),
+            (with("").replace("[[endpoint]]", "[endpoint]"), "write [[endpoint]] with two brackets"),
             (with("key_files = [\"whsec_a+b/hunter2=\"]"), "cannot read the key in whsec_…: "),
             (with("keys = [\"a\"]"), "a key begins with whsec_ (shared"),
             (with("'a\"b' = 1"), "unknown field `a\"b`"),

@@ -154,6 +154,8 @@ mod tests {
         assert_eq!(kind(400, "RULE_LIMIT"), "rejected");
         assert_eq!(kind(400, "TRADE_ERROR"), "rejected");
         assert_eq!(kind(202, "ACCEPTED"), "UserPaying");
+        assert_eq!(kind(401, "SOMETHING_NEW"), "unauthenticated");
+        assert_eq!(kind(429, "SOMETHING_NEW"), "rate_limited");
         assert_eq!(kind(503, "SOMETHING_NEW"), "transient");
     }
 
