@@ -41,7 +41,13 @@ async fn an_error_of_the_database_is_reported_by_its_code_and_only_a_wait_for_a_
         assert_eq!(body["detail"] == message, shows_message, "{code}: {body}");
         assert_eq!(world.number("select last_value from attempts").await, attempts, "{code}");
     }
-    problem(&arm("55P03", "canceling statement due to lock timeout").await, 503, "order-locked");
+    // On a slow machine, the first attempt of a request may use up its time.
+    eventually("a request has made several attempts", async || {
+        let before = world.number("select last_value from attempts").await;
+        problem(&arm("55P03", "canceling statement due to lock timeout").await, 503, "order-locked");
+        world.number("select last_value from attempts").await > before + 1
+    })
+    .await;
     server.process.kill().await;
     world.close().await;
 }
