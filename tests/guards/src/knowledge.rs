@@ -32,7 +32,7 @@ pub struct Probe {
     pub run: u32,
     /// Duration of the test; none if it fails although no guard is gone, so that it proves nothing.
     pub seconds: Option<f64>,
-    /// True if it fails while guards are probed, and only then. Such a test often counts the rows that a statement reads.
+    /// True if it fails while guards are probed. Such a test often counts the rows that a statement reads.
     pub is_sensitive: bool,
     /// Guards whose code ran.
     pub reached: BTreeSet<GuardId>,

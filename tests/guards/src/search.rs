@@ -18,7 +18,7 @@ use crate::tree::Test;
 const TRIALS_MAX: usize = 12;
 /// The same while only some of the promises are probed, so that better ones may still be found.
 const EARLY_TRIALS_MAX: usize = 4;
-/// Tests that are probed before the next trials, for each guard that is left. A sample then needs only some of the tests.
+/// Promises that are probed before the next trials, for each guard that is left. A sample needs only some of them.
 const PROBES_PER_GUARD: usize = 10;
 const PROBES_MIN: usize = 50;
 /// Time limit of a test whose duration is unknown.
@@ -108,7 +108,7 @@ impl Search<'_> {
             counted += usize::from(test.needs_database());
             // Without a guard, a test often waits for something that never happens.
             let passes = |switches| Ok::<_, Error>(slot.run(test, switches, 15.0 + 3.0 * seconds)?.has_passed);
-            // A test must pass between two failures, so that neither a stall of the machine nor a fault of its own counts.
+            // A test must pass between two failures, so that neither a stall nor a fault of its own counts.
             let has_failed = !passes(Switches::Gone(guard.id))?;
             let is_broken = has_failed && !passes(Switches::On)?;
             let has_noticed = has_failed && !is_broken && !passes(Switches::Gone(guard.id))?;

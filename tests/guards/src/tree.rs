@@ -99,8 +99,8 @@ impl Tree {
         let metadata: Value = serde_json::from_str(&metadata)?;
         let mut cargo = Command::new("cargo");
         cargo.args(["build", "--bins", "--tests", "--message-format=json-render-diagnostics"]);
-        // The copy shares the built dependencies with the repository. Its own crates get other file names, because their
-        // profile differs.
+        // The copy shares the built dependencies with the repository. Its own crates get other file names, because
+        // their profile differs.
         cargo.env("CARGO_BUILD_BUILD_DIR", metadata["build_directory"].as_str().context("a build directory")?);
         cargo.env("CARGO_PROFILE_DEV_CODEGEN_UNITS", "8").env("CARGO_TARGET_DIR", programs).current_dir(&self.folder);
         let mut tests = Vec::new();

@@ -12,8 +12,8 @@ struct Scene {
     folder: PathBuf,
 }
 
-/// Guards 1 and 2 decide in the test `strict`, which fails without guard 1, or if the file `fault` exists. Guard 3 decides in
-/// the test `broken`, which always fails. Each run is noted in the file `runs`.
+/// Guards 1 and 2 decide in the test `strict`, which fails without guard 1, or if the file `fault` exists. Guard 3
+/// decides in the test `broken`, which always fails. Each run is noted in the file `runs`.
 const PROGRAM: &str = r#"
 gone=$(cat "$GUARDS_FOLDER/gone" 2>/dev/null)
 echo "$2 $gone" >>runs
