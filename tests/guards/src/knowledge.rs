@@ -95,10 +95,11 @@ impl Knowledge {
         self.noticed_by(guard).is_some() || self.trials[&guard.id].noticed_before_by.is_some()
     }
 
-    /// Returns the test that is most likely to notice the guard at little cost, of those that were not tried yet.
-    pub fn best_candidate(&self, guard: &Guard) -> Option<&str> {
+    /// Returns the test that is most likely to notice the guard at little cost, of these that were not tried yet.
+    pub fn best_candidate<'a>(&self, guard: &Guard, tests: impl Iterator<Item = &'a Test>) -> Option<&'a Test> {
         let trials = &self.trials[&guard.id];
-        let cost = |(name, probe): (&String, &Probe)| {
+        let cost = |name: &String| {
+            let probe = self.probes.get(name)?;
             let seconds = probe.seconds.filter(|_| !trials.passed.contains(name))?;
             if trials.noticed_before_by.as_ref() == Some(name) {
                 return Some(0.0);
@@ -116,7 +117,7 @@ impl Knowledge {
                 (may_know_more && probe.reached.contains(&guard.id)).then_some(10.0 * cost)
             }
         };
-        let costs = self.probes.iter().filter_map(|test| Some((cost(test)?, test.0.as_str())));
-        costs.min_by(|a, b| a.0.total_cmp(&b.0)).map(|(_, name)| name)
+        let costs = tests.filter_map(|test| Some((cost(&test.name)?, test)));
+        costs.min_by(|a, b| a.0.total_cmp(&b.0)).map(|(_, test)| test)
     }
 }

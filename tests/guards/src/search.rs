@@ -104,7 +104,7 @@ impl Search<'_> {
 
     fn try_without(&self, slot: &Slot, guard: &Guard, trials_max: usize) -> Result<()> {
         let mut counted = 0;
-        while let Some((test, seconds)) = self.next_trial(guard).filter(|_| counted < trials_max) {
+        while let Some((test, seconds)) = self.next_trial(guard, counted < trials_max) {
             counted += usize::from(test.needs_database());
             // Without a guard, a test often waits for something that never happens.
             let passes = |switches| Ok::<_, Error>(slot.run(test, switches, 15.0 + 3.0 * seconds)?.has_passed);
@@ -128,10 +128,11 @@ impl Search<'_> {
     }
 
     /// Returns the next test for a guard, and its usual duration.
-    fn next_trial(&self, guard: &Guard) -> Option<(&Test, f64)> {
+    fn next_trial(&self, guard: &Guard, may_use_servers: bool) -> Option<(&Test, f64)> {
         let known = self.known();
-        let name = known.best_candidate(guard)?;
-        Some((self.tests.iter().find(|test| test.name == name)?, known.probes[name].seconds?))
+        let tests = self.tests.iter().filter(|test| may_use_servers || !test.needs_database());
+        let test = known.best_candidate(guard, tests)?;
+        Some((test, known.probes[&test.name].seconds?))
     }
 
     /// Returns the results so far.

@@ -82,6 +82,29 @@ fn a_run_goes_on_where_the_last_one_stopped_and_checks_again_after_a_change() {
 }
 
 #[test]
+fn unit_tests_are_still_tried_after_the_most_tests_with_servers() {
+    let scene = Scene::new("limit");
+    let guards = [Guard { id: 1, file: "a.rs".to_owned(), line: 1, text: "a < b".to_owned() }];
+    let (program, folder) = (scene.folder.join("tests"), &scene.folder);
+    let test = |name| Test { name, program: program.clone(), folder: folder.clone(), checksum: 0 };
+    let mut tests: Vec<Test> = (0..=TRIALS_MAX).map(|number| test(format!("statements/{number}::blind"))).collect();
+    tests.push(test("a/strict".to_owned()));
+    let file = folder.join("knowledge.json");
+    let mut known = Knowledge::load(&file, &guards, 0);
+    for test in &tests {
+        // The unit test is the slowest, so that it comes last.
+        let seconds = Some(if test.needs_database() { 0.0 } else { 60.0 });
+        let probe =
+            Probe { checksum: 0, run: 1, seconds, is_sensitive: false, reached: [1].into(), decided: [1].into() };
+        known.probes.insert(test.name.clone(), probe);
+    }
+    let search = Search { guards: &guards, tests: &tests, slots: folder, file: &file, known: Mutex::new(known) };
+    search.run(&guards).unwrap();
+    assert_eq!(search.known().trials[&1].passed.len(), TRIALS_MAX);
+    assert_eq!(search.known().noticed_by(&guards[0]), Some("a/strict"));
+}
+
+#[test]
 fn a_test_that_a_change_has_broken_notices_nothing() {
     let scene = Scene::new("broken");
     scene.search(1);
