@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use order::{OrderStatus, RetryReason, TradeState};
 use payment::{GatewayFault, PaymentGateway};
+use prometheus_client::metrics::counter::Counter;
 use store::{LoadedOrder, OrderStore, PaymentOutcome, TradeFinding, TradeNote};
 use tokio_util::sync::CancellationToken;
 
@@ -211,6 +212,19 @@ async fn an_order_that_never_changes_is_parked_and_delays_no_other() {
     let Outcome::Parked { reason, .. } = &settled.outcomes[&id("stubborn")] else { panic!("{settled:?}") };
     assert_eq!(*reason, ParkReason::NotClosed);
     assert_eq!(store.status("stubborn"), OrderStatus::Pending);
+}
+
+#[tokio::test]
+async fn an_order_that_changes_once_is_tried_again_at_once_and_after_that_with_pauses() {
+    for (changes, expected) in [(1, 0), (2, 1), (3, 2)] {
+        let store = FakeStore::with(&[("1", overdue())]);
+        store.state().replies.insert(id("1"), vec![ItemReply::Changed; changes].into());
+        let pauses = Counter::default();
+        let retry_until = RetryUntil::until_shutdown(CancellationToken::new(), pauses.clone());
+        let resolver = resolver(&store, &Gateways::none(), OrderSource::PaymentQueue);
+        let settled = resolver.settle(&due(&["1"]), &Context { retry_until, ..context() }).await.unwrap();
+        assert_eq!((&settled.outcomes[&id("1")], pauses.get()), (&Outcome::Closed, expected), "{changes} changes");
+    }
 }
 
 #[tokio::test]
