@@ -61,7 +61,7 @@ else
 	programs=$$($(PROGRAMS)) && scripts/local run-apart $(or $(SHOP),mall) "$$programs/overdue" demo --shop $(or $(SHOP),mall) $(if $(WATCH),--watch)
 endif
 
-test: build ## run the tests that need only RabbitMQ and PostgreSQL (ten minutes with the build, four without)
+test: build ## run the tests that need only RabbitMQ and PostgreSQL (ten minutes with the build, six without)
 	$(TESTS) --tests --no-fail-fast -- --skip extra::
 
 test-all: build ## run all other tests (an hour; installs languages and tools); PARTS="console deploy" selects some
