@@ -95,7 +95,7 @@ impl Knowledge {
         self.noticed_by(guard).is_some() || self.trials[&guard.id].noticed_before_by.is_some()
     }
 
-    /// Returns the test that is most likely to notice the guard at little cost, of these that were not tried yet.
+    /// Returns the one of `tests` that is most likely to notice the guard at little cost, and was not tried yet.
     pub fn best_candidate<'a>(&self, guard: &Guard, tests: impl Iterator<Item = &'a Test>) -> Option<&'a Test> {
         let trials = &self.trials[&guard.id];
         let cost = |name: &String| {

@@ -5,6 +5,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 
 use super::*;
+use crate::guard::GuardId;
 use crate::report::Report;
 
 /// A folder with the program of the tests and the results.
@@ -22,6 +23,10 @@ case $2 in
   broken) touch "$GUARDS_FOLDER/3.decided"; false ;;
 esac"#;
 
+fn guard(id: GuardId) -> Guard {
+    Guard { id, file: "a.rs".to_owned(), line: id as usize, text: "a < b".to_owned() }
+}
+
 impl Scene {
     fn new(name: &str) -> Self {
         let folder = std::env::temp_dir().join(format!("overdue-guards-{name}-{}", std::process::id()));
@@ -35,13 +40,14 @@ impl Scene {
         Self { folder }
     }
 
+    fn test(&self, name: &str) -> Test {
+        Test { name: name.to_owned(), program: self.folder.join("tests"), folder: self.folder.clone(), checksum: 0 }
+    }
+
     /// Searches in code with this checksum. Returns the summary, and the trials of this run.
     fn search(&self, checksum: u32) -> (String, Vec<String>) {
-        let guard = |id| Guard { id, file: "a.rs".to_owned(), line: id as usize, text: "a < b".to_owned() };
-        let (program, folder) = (self.folder.join("tests"), &self.folder);
-        let test =
-            |name| Test { name: format!("a/{name}"), program: program.clone(), folder: folder.clone(), checksum: 0 };
-        let (guards, tests) = ([1, 2, 3].map(guard), ["broken", "idle", "strict"].map(test));
+        let (guards, folder) = ([1, 2, 3].map(guard), &self.folder);
+        let tests = ["a/broken", "a/idle", "a/strict"].map(|name| self.test(name));
         let file = folder.join("knowledge.json");
         fs::write(folder.join("runs"), "").unwrap();
         let mut known = Knowledge::load(&file, &guards, checksum);
@@ -84,11 +90,9 @@ fn a_run_goes_on_where_the_last_one_stopped_and_checks_again_after_a_change() {
 #[test]
 fn unit_tests_are_still_tried_after_the_most_tests_with_servers() {
     let scene = Scene::new("limit");
-    let guards = [Guard { id: 1, file: "a.rs".to_owned(), line: 1, text: "a < b".to_owned() }];
-    let (program, folder) = (scene.folder.join("tests"), &scene.folder);
-    let test = |name| Test { name, program: program.clone(), folder: folder.clone(), checksum: 0 };
-    let mut tests: Vec<Test> = (0..=TRIALS_MAX).map(|number| test(format!("statements/{number}::blind"))).collect();
-    tests.push(test("a/strict".to_owned()));
+    let (guards, folder) = ([guard(1)], &scene.folder);
+    let mut tests: Vec<Test> = (0..=TRIALS_MAX).map(|n| scene.test(&format!("statements/{n}::blind"))).collect();
+    tests.push(scene.test("a/strict"));
     let file = folder.join("knowledge.json");
     let mut known = Knowledge::load(&file, &guards, 0);
     for test in &tests {
