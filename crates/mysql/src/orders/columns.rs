@@ -89,8 +89,9 @@ impl Columns {
         match self.created {
             Created::Number => {
                 // The column may count seconds or milliseconds. Numbers of up to eleven digits are seconds.
-                let seconds = format!("({created}\n) between {seconds} and 99999999999");
-                query.text(&format!("({seconds} or ({created}\n) >= {milliseconds})"))
+                query.text(&format!("(({created}\n) between ")).values(&[Value::Int(seconds)]);
+                query.text(&format!(" and 99999999999 or ({created}\n) >= "));
+                query.values(&[Value::Int(milliseconds)]).text(")")
             }
             Created::Datetime | Created::Timestamp => {
                 let since = Value::DateTime(PrimitiveDateTime::new(since.date(), since.time()));

@@ -1,6 +1,7 @@
 //! Finding orders that wait for their payment. The tables of most shops have no index for that, so new orders are found
 //! by their ID or time, and the others by reading the table in parts.
 
+mod id_gaps;
 mod new_orders;
 mod table;
 mod waiting_orders;

@@ -1,13 +1,14 @@
 //! Polls the shop's table for new orders, for the search in the crate `remote`: by ID if the server generates ascending
 //! IDs, otherwise by time of creation.
 
-use std::collections::BTreeMap;
+use std::ops::Range;
 use std::time::{Duration, Instant};
 
 use sqlx::mysql::MySqlConnection;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
+use super::id_gaps::{GAPS_MAX, IdGaps};
 use super::{FoundOrders, Select, found, is_fault_of_row, select_ids};
 use crate::connection::{ShopError, ShopFault};
 use crate::file::ShopFile;
@@ -29,8 +30,8 @@ pub struct NewOrders {
 #[derive(Debug, Clone)]
 enum Cursor {
     /// The server generates ascending IDs. An ID appears when its transaction commits, so a later one may come first.
-    /// `skipped` has the IDs below `last` that have not appeared, with the time since which they are missing.
-    Ids { last: u64, skipped: BTreeMap<u64, Instant> },
+    /// `skipped` has the IDs below `last` that have not appeared.
+    Ids { last: u64, skipped: IdGaps },
     /// IDs do not ascend, and rows are found by their time of creation.
     Times { last: OffsetDateTime },
 }
@@ -45,9 +46,6 @@ const SOUGHT: Duration = Duration::from_mins(1);
 
 /// Interval, in polls, of the thorough polls, which also seek the IDs that were skipped more than `SOUGHT_OFTEN` ago.
 const RARELY: u32 = 10;
-
-/// Maximum number of skipped IDs. A counter may jump by millions.
-const SKIPPED_MAX: usize = 8192;
 
 /// Maximum number of IDs in a query.
 const IDS_MAX: usize = 512;
@@ -75,9 +73,7 @@ impl NewOrders {
     #[must_use]
     pub fn position(&self) -> String {
         match &self.cursor {
-            Cursor::Ids { last, skipped } => {
-                skipped.first_key_value().map_or(*last, |(first, _)| first.saturating_sub(1)).to_string()
-            }
+            Cursor::Ids { last, skipped } => skipped.span(|_| true).map_or(*last, |gaps| gaps.start - 1).to_string(),
             Cursor::Times { last } => last.format(&Rfc3339).unwrap_or_default(),
         }
     }
@@ -120,7 +116,7 @@ impl ShopDatabase {
                 let highest = highest_id(connection, &self.file).await?;
                 let last =
                     position.and_then(|position| position.parse().ok()).map_or(highest, |last: u64| last.min(highest));
-                Cursor::Ids { last, skipped: BTreeMap::new() }
+                Cursor::Ids { last, skipped: IdGaps::default() }
             } else {
                 let now = now(connection).await?;
                 let last = position.and_then(|position| OffsetDateTime::parse(position, &Rfc3339).ok());
@@ -171,40 +167,38 @@ impl ShopDatabase {
         &self,
         connection: &mut MySqlConnection,
         select_where: &Query,
-        (last, skipped): (&mut u64, &mut BTreeMap<u64, Instant>),
+        (last, skipped): (&mut u64, &mut IdGaps),
         is_thorough: bool,
     ) -> Result<Vec<Row>, ShopError> {
         let id = &self.file.orders.id.text;
         let mut query = select_where.clone();
         query.text(&format!("{id}\n > ")).values(&[id_value(*last)]);
         let mut rows = query.text(&format!(" order by {id}\n limit {ORDERS_MAX}")).rows(connection).await?;
-        let now = Instant::now();
-        skipped.retain(|_, since| now.duration_since(*since) < SOUGHT);
-        let is_sought = |since: &Instant| is_thorough || now.duration_since(*since) < SOUGHT_OFTEN;
-        let sought: Vec<Value> =
-            skipped.iter().filter(|(_, since)| is_sought(since)).map(|(id, _)| id_value(*id)).collect();
-        for part in sought.chunks(IDS_MAX) {
-            let mut query = select_where.clone();
-            query.text(&format!("{id}\n in (")).values(&padded(part.to_vec())).text(")");
-            let late = query.rows(connection).await?;
-            for id in late.iter().filter_map(row_id) {
-                skipped.remove(&id);
+
+        skipped.retain(|noticed_at| noticed_at.elapsed() < SOUGHT);
+        if let Some(span) = skipped.span(|noticed_at| is_thorough || noticed_at.elapsed() < SOUGHT_OFTEN) {
+            let present = ids_within(connection, &self.file, span).await?;
+            let late: Vec<Value> = present.into_iter().filter(|id| skipped.fill(*id)).map(id_value).collect();
+            for part in late.chunks(IDS_MAX) {
+                let mut query = select_where.clone();
+                query.text(&format!("{id}\n in (")).values(&padded(part.to_vec())).text(")");
+                rows.extend(query.rows(connection).await?);
             }
-            rows.extend(late);
         }
+
         for id in rows.iter().filter_map(row_id) {
             if id > *last {
-                let first = id.saturating_sub(SKIPPED_MAX as u64).max(*last + 1);
-                skipped.extend((first..id).map(|skipped| (skipped, now)));
+                skipped.add(*last + 1..id, Instant::now());
                 *last = id;
             }
         }
-        while skipped.len() > SKIPPED_MAX {
-            skipped.pop_first();
-        }
         if is_thorough && rows.is_empty() {
             // `last` moves back if the table was emptied, because `auto_increment` then begins anew.
-            *last = highest_id(connection, &self.file).await?.min(*last);
+            let highest = highest_id(connection, &self.file).await?;
+            if highest < *last {
+                *last = highest;
+                *skipped = IdGaps::default();
+            }
         }
         Ok(rows)
     }
@@ -224,6 +218,16 @@ impl ShopDatabase {
         *last = newest.map_or(*last, |newest| newest.max(*last)).min(now(connection).await?);
         Ok(rows)
     }
+}
+
+/// Returns the highest IDs in a range. The query reads only the index, and its size does not depend on the gaps.
+async fn ids_within(connection: &mut MySqlConnection, file: &ShopFile, ids: Range<u64>) -> Result<Vec<u64>, ShopError> {
+    let (id, table) = (&file.orders.id.text, &file.orders.table.text);
+    let mut query = Query::new(&format!("select {id}\n from {table}\n where {id}\n between "));
+    query.values(&[id_value(ids.start)]).text(" and ").values(&[id_value(ids.end - 1)]);
+    query.text(&format!(" order by {id}\n desc limit {GAPS_MAX}"));
+
+    Ok(query.rows(connection).await?.iter().filter_map(row_id).collect())
 }
 
 async fn highest_id(connection: &mut MySqlConnection, file: &ShopFile) -> Result<u64, ShopError> {
