@@ -7,6 +7,7 @@ use order::{Deadline, Money, OrderId, OrderStatus, is_currency};
 use sqlx::mysql::MySqlConnection;
 use time::{Duration, OffsetDateTime};
 
+use super::amount::minor_units;
 use super::columns::Schema;
 use super::shop_order::ShopTrade;
 use super::values::ORDER_ID;
@@ -142,22 +143,11 @@ pub(crate) fn order_row(row: &Row, file: &ShopFile) -> Result<OrderRow, String> 
     if !is_currency(&code) {
         return Err(mistake(currency, &format!("`currency` is `{code}`, not three capital letters (ISO 4217)")));
     }
-    let minor = minor(row.at(5)).ok_or_else(|| {
+    let minor = minor_units(row.at(5)).ok_or_else(|| {
         let text = "not a whole number of the smallest unit, such as cents";
         mistake(amount_minor, &format!("`amount_minor` is `{}`, {text}", row.at(5)))
     })?;
     Ok(OrderRow { status, created_at, deadline: Deadline::at(deadline), amount: Money { minor, currency: code } })
-}
-
-/// Reads an amount. Floating-point numbers may miss a whole number by a fraction: 19.99 * 100 is 1998.9999999999998.
-fn minor(value: &Value) -> Option<i64> {
-    if let Value::Int(minor) = value {
-        return Some(*minor).filter(|minor| *minor >= 0);
-    }
-    let amount = value.number()?;
-    let is_whole = (amount - amount.round()).abs() < 0.001 && (0.0..1e15).contains(&amount);
-    #[expect(clippy::cast_possible_truncation, reason = "checked above")]
-    is_whole.then(|| amount.round() as i64)
 }
 
 async fn trades_of(

@@ -1,5 +1,6 @@
 //! Orders in the shop's tables: loading and closing them. Begin with [`ShopDatabase`].
 
+mod amount;
 mod apply;
 mod bulk_updates;
 mod close;
