@@ -2,11 +2,13 @@
 //! [`Authorities::read`].
 //!
 //! [`http_client`] creates the HTTP clients that trust them, and [`check_url`] reports machines without any authority.
+//! Database connections use [`tls`] instead.
 //!
 //! The authorities are stored in a global, because all TLS clients of a process trust the same ones. A client that is
 //! created before [`Authorities::install`] does not trust them.
 
 mod certificates;
+pub mod tls;
 
 use std::path::Path;
 use std::sync::OnceLock;

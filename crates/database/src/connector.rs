@@ -6,6 +6,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 use std::time::Duration;
 
+use authorities::tls::{Certificates, Verify};
 use deadpool::managed::{RecycleError, RecycleResult};
 use secrecy::{ExposeSecret, SecretString};
 use text::{Reloadable, Verdict};
@@ -17,7 +18,6 @@ use crate::host::{Host, HostName};
 use crate::row_security::{self, POLICY_VERSION, PolicyVersion};
 use crate::session::{self, Purpose, Target};
 use crate::text_query::{TextQuery, TextRow};
-use crate::tls::{Certificates, Verify};
 use crate::url::{Binding, DatabaseUrl, SslMode};
 
 /// Expression that is `on` on a standby, and if transactions are read-only by default. libpq examines this setting for
@@ -92,7 +92,7 @@ impl Connector {
             database: url.database.clone(),
             application_name: url.application_name.clone(),
             connect_timeout: url.connect_timeout,
-            certificates: Certificates::read(&url.ssl)?,
+            certificates: Certificates::read(url.ssl.root.as_deref(), url.ssl.identity.as_ref())?,
             binding: url.binding,
             target,
             greeting: greeting(&session::settings(&url.settings, purpose, statement_timeout), &state_query),

@@ -1,3 +1,5 @@
+use authorities::tls::BadCertificates;
+
 use crate::hidden_rows::HiddenRows;
 
 /// Reason why the database cannot be used.
@@ -41,4 +43,10 @@ pub enum DatabaseError {
         /// Hosts and ports.
         address: String,
     },
+}
+
+impl From<BadCertificates> for DatabaseError {
+    fn from(BadCertificates { path, reason }: BadCertificates) -> Self {
+        Self::BadCertificates { path, reason }
+    }
 }

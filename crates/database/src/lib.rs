@@ -31,7 +31,6 @@ mod sqlstate;
 mod sqlx_pool;
 mod tables;
 mod text_query;
-mod tls;
 mod tokio_pool;
 mod url;
 mod url_parts;

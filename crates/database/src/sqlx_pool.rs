@@ -3,6 +3,7 @@
 
 use std::io::ErrorKind;
 
+use authorities::tls::Verify;
 use deadpool::managed::{Manager, Metrics, RecycleResult};
 use secrecy::ExposeSecret;
 use sqlx::postgres::{PgConnectOptions, PgRow, PgSslMode};
@@ -17,7 +18,6 @@ use crate::connector::{Attempt, Connector, Driver};
 use crate::host::HostName;
 use crate::sqlstate::is_lasting;
 use crate::text_query::{TextQuery, TextRow};
-use crate::tls::Verify;
 use crate::tokio_pool::{self, TokioManager};
 use crate::url::Binding;
 

@@ -4,6 +4,7 @@ use std::error::Error as _;
 use std::io::ErrorKind;
 use std::time::Duration;
 
+use authorities::tls::Verify;
 use deadpool::managed::{Manager, Metrics, RecycleResult};
 use deadpool_postgres::ClientWrapper;
 use secrecy::ExposeSecret;
@@ -21,7 +22,6 @@ use crate::connector::{Attempt, Connector, Driver};
 use crate::host::HostName;
 use crate::sqlstate::is_lasting;
 use crate::text_query::{TextQuery, TextRow};
-use crate::tls::Verify;
 use crate::url::Binding;
 
 /// Manager that opens connections and checks them before they are reused.

@@ -9,6 +9,7 @@ mod orders;
 mod search;
 mod start;
 mod statement;
+mod time_zone;
 mod value;
 
 pub use check::{Report, RowChange, RowChangeKind, Severity, Trial};

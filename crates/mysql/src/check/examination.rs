@@ -4,6 +4,7 @@ use sqlx::mysql::MySqlConnection;
 
 use super::grants::Grants;
 use super::report::Report;
+use crate::connection::TLS_ADVICE;
 use crate::file::ShopFile;
 use crate::orders::ShopDatabase;
 
@@ -22,7 +23,12 @@ pub(super) struct Check<'a> {
 
 impl<'a> Check<'a> {
     pub(super) fn new(database: &'a ShopDatabase, connection: &'a mut MySqlConnection) -> Self {
-        let (file, report) = (&database.file, Report::new(&database.file.name, database.address()));
+        let file = &database.file;
+        let mut report = Report::new(&file.name, database.address());
+        if let Some(warning) = database.connections.tls_warning() {
+            report.note(None, warning, TLS_ADVICE);
+        }
+
         Self { connection, file, report, missing: Grants::default(), lines_with_rows: BTreeSet::new() }
     }
 }

@@ -10,8 +10,7 @@ use super::examination::Check;
 use crate::connection::ShopError;
 use crate::file::Orders;
 use crate::orders::{Columns, Schema, Snapshot, read};
-use crate::statement::{Query, quoted};
-use crate::value::Row;
+use crate::statement::{Query, quoted, run_text};
 
 /// Names of the gateways that Overdue supports.
 const GATEWAYS: [&str; 3] = ["wechat", "alipay", "http"];
@@ -42,9 +41,7 @@ impl Check<'_> {
         let Orders { minutes, table, .. } = &self.file.orders;
         Query::new(&format!("select ({}\n) from {} limit 20", minutes.text, table.text)).rows(self.connection).await?;
         // `show warnings` is sent as plain text, because preparing it would clear the warnings of the query above.
-        let warnings = sqlx::raw_sql("show warnings").fetch_all(&mut *self.connection).await?;
-        for warning in &warnings {
-            let warning = Row::read(warning)?;
+        for warning in run_text("show warnings", self.connection).await? {
             self.report.fault(Some(minutes.line), format!("`minutes`: {}", warning.at(2)), "return a number");
         }
         Ok(())

@@ -19,7 +19,7 @@ pub enum ShopFault {
     Refused,
 }
 
-/// Failure of a call to the shop's database. Nothing was changed, unless the connection ended during the commit.
+/// Failure of a call to the shop's database. Nothing was changed, unless the commit failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{text}")]
 pub struct ShopError {
@@ -45,7 +45,7 @@ pub(crate) struct Blame {
     /// True if the close should repeat its transaction at once: either a row was locked and the statement was not
     /// allowed to wait for it, or an update of many rows failed and must be repeated row by row.
     pub(crate) is_conflict: bool,
-    /// True if the connection failed during the commit, so that the transaction may have taken effect.
+    /// True if the transaction may have been committed.
     pub(crate) is_uncertain: bool,
 }
 
@@ -59,10 +59,15 @@ impl ShopError {
         Self { text: format!("{context}: {}", self.text), ..self }
     }
 
-    /// Returns the failure of a commit. Without an error code, the server has not responded, so it may have committed.
+    /// Returns the failure of a commit. Its result is uncertain unless the code means a rollback, because a proxy that
+    /// loses the server after the commit also responds with an error.
     pub(crate) fn of_commit(error: sqlx::Error) -> Self {
         let error = Self::from(error);
-        Self { blame: Blame { is_uncertain: error.code.is_none(), ..Blame::default() }, ..error }
+        if error.code.is_some_and(|code| ROLLED_BACK.contains(&code)) {
+            return error;
+        }
+
+        Self { fault: ShopFault::Unreachable, blame: Blame { is_uncertain: true, ..Blame::default() }, ..error }
     }
 
     /// Returns true if the failure may be due to some of the orders, or to their number.
@@ -102,30 +107,23 @@ impl From<sqlx::Error> for ShopError {
                 }
                 _ => ShopFault::Unreachable,
             };
-            let text = match &error {
-                // Without TLS, such a login must encrypt the password with RSA, and sqlx is built without that feature.
-                sqlx::Error::Configuration(_) => {
-                    "this login needs TLS: turn it on in the server, and remove sslmode=disable from the URL".to_owned()
-                }
-                // Early servers of MySQL 5.7 have TLS 1.1.
-                error if trace::causes(error).contains("ProtocolVersion") => {
-                    "the server does not have TLS 1.2: upgrade it, or add sslmode=disable to the URL".to_owned()
-                }
-                error => trace::causes(error),
-            };
-            return Self::new(fault, text);
+            return Self::new(fault, trace::causes(&error));
         };
         let advice = match server.number() {
             // The server prefers an anonymous user of this host to a named user of any host (`%`).
             1045 => ": correct the password; if it is right, create the user for exactly this host",
             1044 => ": a user needs rights on its tables; for a start, `grant select on DATABASE.* to USER`",
-            1298 => ": write an offset such as `+08:00`, or load the server's time zone tables",
+            1298 => ": set `time_zone` to an offset such as `+08:00`, or load the server's time zone tables",
             _ => "",
         };
         let text = format!("{} (error {}){advice}", server.message(), server.number());
         Self { fault: fault(server.number()), code: Some(server.number()), text, blame: Blame::default() }
     }
 }
+
+/// Errors with which a server rolls a commit back: a deadlock or Galera conflict, a server that has become read-only,
+/// the three XA rollbacks, and a conflict in Group Replication.
+const ROLLED_BACK: [u16; 6] = [1213, 1290, 1402, 1613, 1614, 3101];
 
 /// Errors about rights; databases, tables and columns that do not exist; syntax; time zones.
 const MISCONFIGURED: [u16; 22] = [
@@ -145,19 +143,5 @@ fn fault(code: u16) -> ShopFault {
         1205 | 1317 | 1969 | 3024 | 3572 => ShopFault::Slow,
         code if MISCONFIGURED.contains(&code) => ShopFault::Misconfigured,
         _ => ShopFault::Refused,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn old_tls_is_reported_with_its_cure() {
-        for text in ["received corrupt message of type UnknownProtocolVersion", "received fatal alert: ProtocolVersion"]
-        {
-            let error = ShopError::from(sqlx::Error::Io(std::io::Error::other(text)));
-            assert!(error.fault == ShopFault::Unreachable && error.text.contains("sslmode=disable"), "{error}");
-        }
     }
 }

@@ -1,25 +1,30 @@
 //! Connections to the shop's database.
 
 mod error;
+mod login;
 mod session;
+mod tls_bridge;
 mod url;
 
 use std::ops::AsyncFnOnce;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use deadpool::Runtime;
 use deadpool::managed::{self, Manager, Metrics, Object, PoolError, RecycleResult};
+use sqlx::Connection as _;
 use sqlx::mysql::MySqlConnection;
-use sqlx::{ConnectOptions as _, Connection as _};
 use text::{Reloadable, Verdict};
 
 pub(crate) use self::error::{Blame, HeldRow};
 pub use self::error::{ShopError, ShopFault};
+pub(crate) use self::login::TLS_ADVICE;
+use self::login::{Login, log_in};
 pub(crate) use self::session::Server;
 use self::session::Session;
 pub use self::url::ShopUrl;
+use crate::time_zone::TimeZone;
 
 /// Function that reads the URL again after a refused login, because the password in its file may have changed.
 pub type ReadUrl = Arc<dyn Fn() -> Option<ShopUrl> + Send + Sync>;
@@ -39,14 +44,12 @@ struct Connector {
     session: Session,
     /// True if the newest connection leads to MariaDB, and false for MySQL.
     is_mariadb: AtomicBool,
+    /// Warning about the first connection that continued without TLS after a failed handshake.
+    tls_warning: OnceLock<String>,
 }
 
 /// Maximum number of connections per process. More would not be faster, because customers change the same stock.
 const CONNECTIONS_MAX: usize = 4;
-
-/// Size of the cache of prepared statements per connection. It is large because replacing a statement in a full cache
-/// costs 40 ms, while rows are locked: the driver sends two packets, and TCP holds the second one back.
-const STATEMENTS_MAX: usize = 500;
 
 /// Time limit for opening a connection.
 const CONNECT_MAX: Duration = Duration::from_secs(5);
@@ -60,9 +63,20 @@ const CALL_MAX: Duration = Duration::from_mins(1);
 const IDLE_MAX: Duration = Duration::from_secs(15);
 
 impl Connections {
-    pub(crate) fn new(url: ShopUrl, read_again: Option<ReadUrl>, time_zone: Option<&str>, lock_wait_s: u32) -> Self {
-        let session = Session { time_zone: time_zone.map(str::to_owned), lock_wait_s };
-        let connector = Connector { url: Reloadable::new(url), read_again, session, is_mariadb: AtomicBool::default() };
+    pub(crate) fn new(
+        url: ShopUrl,
+        read_again: Option<ReadUrl>,
+        time_zone: Option<TimeZone>,
+        lock_wait_s: u32,
+    ) -> Self {
+        let session = Session { time_zone, lock_wait_s };
+        let connector = Connector {
+            url: Reloadable::new(url),
+            read_again,
+            session,
+            is_mariadb: AtomicBool::default(),
+            tls_warning: OnceLock::new(),
+        };
         let pool = managed::Pool::builder(connector)
             .max_size(CONNECTIONS_MAX)
             .runtime(Runtime::Tokio1)
@@ -75,6 +89,11 @@ impl Connections {
     /// Returns true if the server is a MariaDB. Before the first connection, this returns false.
     pub(crate) fn is_mariadb(&self) -> bool {
         self.pool.manager().is_mariadb.load(Ordering::Relaxed)
+    }
+
+    /// Returns a warning if a connection is unencrypted although the server offers TLS.
+    pub(crate) fn tls_warning(&self) -> Option<&str> {
+        self.pool.manager().tls_warning.get().map(String::as_str)
     }
 
     /// Runs `work` with a connection of the pool. The connection returns to the pool only if `work` succeeds. Otherwise
@@ -138,18 +157,22 @@ impl Drop for Borrowed {
 impl Connector {
     async fn open(&self, url: Arc<ShopUrl>) -> Result<MySqlConnection, ShopError> {
         let connecting = async {
-            let options = url.options.clone().timezone(None).pipes_as_concat(false).no_engine_substitution(false);
-            // The driver's log of slow statements is off, because a wait for a locked row is reported with its orders.
-            let options = options.statement_cache_capacity(STATEMENTS_MAX).disable_statement_logging();
-            let mut connection = options.connect().await?;
+            let Login { mut connection, tls_failure } = log_in(&url).await?;
+            if let Some(cause) = tls_failure {
+                let warning = format!("the TLS handshake failed ({cause}), so the connection is not encrypted");
+                if self.tls_warning.set(warning.clone()).is_ok() {
+                    tracing::warn!(database = url.address(), advice = TLS_ADVICE, "{warning}");
+                }
+            }
+
             let server = self.session.set_up(&mut connection).await?;
             self.is_mariadb.store(server.is_mariadb(), Ordering::Relaxed);
-            Ok::<_, sqlx::Error>(connection)
+            Ok(connection)
         };
         let connected = tokio::time::timeout(CONNECT_MAX, connecting).await;
         let failed = |error: ShopError| error.within(&format!("cannot connect to {}", url.address()));
         match connected {
-            Ok(connected) => connected.map_err(|error| failed(error.into())),
+            Ok(connected) => connected.map_err(failed),
             Err(_) => {
                 let text = format!("no answer within {} s", CONNECT_MAX.as_secs());
                 Err(failed(ShopError::new(ShopFault::Unreachable, text)))

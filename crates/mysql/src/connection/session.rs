@@ -1,15 +1,22 @@
 //! Session variables that each new connection to the shop's database gets, and the properties of the server on which
-//! they depend.
+//! they depend. All statements are sent as text, because ProxySQL and ShardingSphere do not support prepared `set` and
+//! `show`.
 
 use sqlx::mysql::MySqlConnection;
 
-use crate::statement::Query;
+use super::error::ShopError;
+use crate::statement::run_text;
+use crate::time_zone::TimeZone;
+
+/// Error codes of the server.
+const UNKNOWN_VARIABLE: u16 = 1193;
+const UNKNOWN_TIME_ZONE: u16 = 1298;
 
 /// Settings of each session.
 #[derive(Debug, Clone)]
 pub(super) struct Session {
     /// Time zone of the shop's times. `None` means that of the server.
-    pub(super) time_zone: Option<String>,
+    pub(super) time_zone: Option<TimeZone>,
     /// Seconds for which a statement waits for a locked row or table.
     pub(super) lock_wait_s: u32,
 }
@@ -31,7 +38,7 @@ impl Server {
             ('version', 'read_only', 'super_read_only', 'innodb_read_only', 'log_bin', 'binlog_format')";
         let mut server = Self::default();
         let mut has_log = false;
-        for row in Query::new(variables).rows(connection).await? {
+        for row in run_text(variables, connection).await? {
             let value = row.at(1).to_string();
             let is_on = matches!(value.to_uppercase().as_str(), "ON" | "1");
             match row.at(0).to_string().as_str() {
@@ -57,25 +64,44 @@ impl Session {
     /// In strict mode, a value that does not fit its column is an error; otherwise the server would silently cut it.
     /// `sql_select_limit` gets its largest value, so that no result loses rows. `wait_timeout` is short, because the
     /// locks of a process that vanishes during a close remain until the server ends its idle connection.
-    pub(super) async fn set_up(&self, connection: &mut MySqlConnection) -> Result<Server, sqlx::Error> {
-        Query::new("set sql_mode = 'STRICT_TRANS_TABLES', sql_select_limit = 18446744073709551615")
-            .execute(connection)
-            .await?;
+    pub(super) async fn set_up(&self, connection: &mut MySqlConnection) -> Result<Server, ShopError> {
+        run_text("set sql_mode = 'STRICT_TRANS_TABLES', sql_select_limit = 18446744073709551615", connection).await?;
+        if let Some(zone) = &self.time_zone {
+            set_time_zone(zone, connection).await?;
+        }
+
         let server = Server::read(connection).await?;
         let isolation = if server.logs_statements { "repeatable read" } else { "read committed" };
-        Query::new(&format!("set session transaction isolation level {isolation}")).execute(connection).await?;
+        run_text(&format!("set session transaction isolation level {isolation}"), connection).await?;
+
         let statement_limit =
             if server.is_mariadb() { "max_statement_time = 30" } else { "max_execution_time = 30000" };
-        let mut set = Query::new("set ");
-        if let Some(time_zone) = &self.time_zone {
-            set.text("time_zone = ").string(time_zone).text(", ");
-        }
-        set.text(&format!(
-            "autocommit = 1, innodb_lock_wait_timeout = {seconds}, lock_wait_timeout = {seconds}, wait_timeout = 30,
-             {statement_limit}",
+        let limits = format!(
+            "set autocommit = 1, innodb_lock_wait_timeout = {seconds}, lock_wait_timeout = {seconds}, \
+             wait_timeout = 30, {statement_limit}",
             seconds = self.lock_wait_s
-        ));
-        set.execute(connection).await?;
-        Ok(server)
+        );
+        match run_text(&limits, connection).await.map_err(ShopError::from) {
+            // The missing variable decides instead of the version, because proxies report a version of their own.
+            Err(error) if error.code == Some(UNKNOWN_VARIABLE) => Err(error.within(&format!(
+                "Overdue needs at least MySQL 5.7.8 or MariaDB 10.2, and the server is {}",
+                server.version
+            ))),
+            result => result.map(|_| server),
+        }
+    }
+}
+
+/// Sets the session's zone. If the server lacks time zone tables, a zone with a constant offset is set by that offset.
+async fn set_time_zone(zone: &TimeZone, connection: &mut MySqlConnection) -> Result<(), ShopError> {
+    let statement = |zone: &str| format!("set time_zone = '{zone}'");
+    let result = run_text(&statement(zone.as_str()), connection).await.map_err(ShopError::from);
+
+    match (result, zone.constant_offset()) {
+        (Err(error), Some(offset)) if error.code == Some(UNKNOWN_TIME_ZONE) => {
+            run_text(&statement(offset), connection).await?;
+            Ok(())
+        }
+        (result, _) => result.map(drop),
     }
 }

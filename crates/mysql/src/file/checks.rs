@@ -41,7 +41,3 @@ pub(super) fn check_change(change: &Statement) -> Result<(), String> {
     }
     Ok(())
 }
-
-pub(super) fn is_time_zone(text: &str) -> bool {
-    text.chars().all(|character| character.is_ascii_alphanumeric() || "+-:/_".contains(character))
-}

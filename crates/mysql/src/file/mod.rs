@@ -12,7 +12,7 @@ use order::is_currency;
 use secrecy::SecretString;
 use toml::Spanned;
 
-use self::checks::{check_expression, is_time_zone};
+use self::checks::check_expression;
 use self::document::Document;
 pub use self::parts::BadShopFile;
 pub(crate) use self::parts::{Change, Orders, Step};
@@ -20,6 +20,7 @@ pub(crate) use self::settlement::{PAYMENT_PARAMETERS, PaymentRecord, Settlement}
 use self::source::Source;
 use crate::connection::{ShopError, ShopFault, ShopUrl};
 use crate::statement::{ORDERS, Statement, is_word, quoted};
+use crate::time_zone::TimeZone;
 
 /// Description of a shop's orders, read from its file.
 #[derive(Debug, Clone)]
@@ -28,8 +29,8 @@ pub struct ShopFile {
     pub(crate) name: String,
     /// URL of the database, if the file has one. `OVERDUE_SHOP_DATABASE_URL` takes precedence.
     pub(crate) url: Option<SecretString>,
-    /// Time zone in which the shop writes its times. `None` means that of the server.
-    pub(crate) time_zone: Option<String>,
+    /// Time zone in which the shop writes its times. `None` means that of the URL, or else of the server.
+    pub(crate) time_zone: Option<TimeZone>,
     /// Line with the time zone.
     pub(crate) time_zone_line: Option<usize>,
     /// Advice on how to turn off the shop's own timeout.
@@ -72,10 +73,10 @@ impl ShopFile {
             false => orders.currency,
         };
         let minutes = Spanned::new(orders.minutes.span(), orders.minutes.get_ref().to_string());
-        if let Some(zone) = document.time_zone.as_ref().filter(|zone| !is_time_zone(zone.get_ref())) {
-            let mistake = "`time_zone` must be an offset such as `+08:00`, or a name such as `Asia/Shanghai`";
-            return Err(source.mistake(zone.span().start, mistake));
-        }
+        let time_zone = document.time_zone.as_ref().map(|zone| {
+            let mistake = |rule| source.mistake(zone.span().start, &format!("`time_zone` {rule}"));
+            TimeZone::parse(zone.get_ref()).map_err(mistake)
+        });
         let orders = Orders {
             table: expression("table", &with_quoted_name(orders.table))?,
             id: expression("id", &orders.id)?,
@@ -97,7 +98,7 @@ impl ShopFile {
             name: name.to_owned(),
             url: document.url.map(SecretString::from),
             time_zone_line: document.time_zone.as_ref().map(|zone| source.line(zone.span().start)),
-            time_zone: document.time_zone.map(Spanned::into_inner),
+            time_zone: time_zone.transpose()?,
             own_timeout: document.own_timeout,
             lock,
             close: Settlement::of_close(&source, &orders, &close.set, close.step)?,

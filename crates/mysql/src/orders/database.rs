@@ -43,10 +43,10 @@ const LOCK_WAIT_S: u32 = 1;
 impl ShopDatabase {
     /// Returns the database that the file describes, without connecting yet. `url` replaces the URL in the file.
     /// `read_again` supplies a new URL after a refused login.
-    pub fn new(file: ShopFile, url: Option<ShopUrl>, read_again: Option<ReadUrl>) -> Result<Self, BadShopFile> {
+    pub fn new(mut file: ShopFile, url: Option<ShopUrl>, read_again: Option<ReadUrl>) -> Result<Self, BadShopFile> {
         let url = file.url_or(url)?;
-        let time_zone = file.time_zone.as_deref();
-        let connections = Connections::new(url.clone(), read_again, time_zone, LOCK_WAIT_S);
+        file.time_zone = file.time_zone.or_else(|| url.time_zone.clone());
+        let connections = Connections::new(url.clone(), read_again, file.time_zone.clone(), LOCK_WAIT_S);
         Ok(Self {
             file,
             address: url.address(),

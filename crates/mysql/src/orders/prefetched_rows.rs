@@ -14,7 +14,7 @@ use super::columns::Schema;
 use super::scans::{RangedSelects, Scan};
 use super::values::ORDER_ID;
 use crate::connection::ShopError;
-use crate::statement::Query;
+use crate::statement::{Query, run_text};
 use crate::value::Row;
 
 /// Rows that were read before a transaction. They count only for orders whose own row has not changed since.
@@ -38,7 +38,7 @@ impl PrefetchedRows {
         selects: &RangedSelects,
         ids: &[OrderId],
     ) -> Result<Self, ShopError> {
-        Query::new("set transaction isolation level repeatable read").execute(connection).await?;
+        run_text("set transaction isolation level repeatable read", connection).await?;
         let mut transaction = connection.begin().await?;
         let (read_at, orders) = (Instant::now(), hashes(&mut transaction, schema, ids).await?);
         let values = schema.columns.padded_ids(ids);

@@ -5,7 +5,7 @@ use sqlx::mysql::MySqlConnection;
 use tokio::sync::{Mutex, MutexGuard};
 use tokio::time::timeout;
 
-use crate::statement::Query;
+use crate::statement::run_text;
 
 /// `Turns` lets one close at a time work in the shop's database. Two at once would close a burst faster, but leave less
 /// of the server to customers, and they would often need the same rows.
@@ -43,13 +43,13 @@ impl Turns {
         let is_needed = last_conflict.is_some_and(|at| at.elapsed() < CONFLICT_AGE_MAX);
         if is_needed {
             // An error is ignored, because some clusters refuse named locks, and a close is correct without one.
-            let _ = Query::new(&format!("do get_lock({LOCK_NAME}, 1)")).execute(connection).await;
+            let _ = run_text(&format!("do get_lock({LOCK_NAME}, 1)"), connection).await;
         }
         is_needed
     }
 
     pub(super) async fn end_shared(connection: &mut MySqlConnection) {
-        let _ = Query::new(&format!("do release_lock({LOCK_NAME})")).execute(connection).await;
+        let _ = run_text(&format!("do release_lock({LOCK_NAME})"), connection).await;
     }
 
     /// Notes that a close has met a row that another transaction holds: a customer, or a close of another process.

@@ -35,8 +35,15 @@ pub async fn start_file(database: &ShopUrl, url: Option<&str>) -> Result<String,
         Some(url) => format!("url = \"{url}\"\n"),
         None => "# OVERDUE_SHOP_DATABASE_URL has the URL.\n".to_owned(),
     };
-    let with_url = |line: &str| if line.starts_with("url = ") { url_line.clone() } else { format!("{line}\n") };
-    Ok(text.lines().map(with_url).collect())
+
+    let fill_in = |line: &str| match &database.time_zone {
+        _ if line.starts_with("url = ") => url_line.clone(),
+        Some(zone) if line.trim_start_matches("# ").starts_with("time_zone = ") => {
+            format!("time_zone = \"{}\"\n", zone.as_str())
+        }
+        _ => format!("{line}\n"),
+    };
+    Ok(text.lines().map(fill_in).collect())
 }
 
 /// Returns the file of the known shop whose tables the database has, or else a draft.

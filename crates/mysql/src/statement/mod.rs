@@ -13,7 +13,7 @@ use std::ops::Range;
 
 pub(crate) use self::keyed_update::KeyedUpdate;
 pub(crate) use self::plan::{FullRead, full_reads};
-pub(crate) use self::query::Query;
+pub(crate) use self::query::{Query, run_text};
 pub(crate) use self::ranged_select::RangedSelect;
 pub(crate) use self::tables::TableUse;
 pub(crate) use self::tokens::{Token, is_word};

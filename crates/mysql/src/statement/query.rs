@@ -137,6 +137,11 @@ impl Query {
     }
 }
 
+/// Runs a statement without preparing it, and returns its rows. Proxies prepare only queries and changes of rows.
+pub(crate) async fn run_text(sql: &str, connection: &mut MySqlConnection) -> Result<Vec<Row>, sqlx::Error> {
+    sqlx::raw_sql(AssertSqlSafe(sql)).fetch_all(connection).await?.iter().map(Row::read).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,4 +1,5 @@
-//! TLS settings from `sslmode`. The certificate files are read once, so that both drivers use the same ones.
+//! TLS for databases, whose URLs name their own certificate files and choose how much of the server's certificate is
+//! verified. A named CA file replaces the system's authorities.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -10,27 +11,36 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
 
-use crate::DatabaseError;
-use crate::url::SslSettings;
+/// Error for a certificate or key file that cannot be used.
+#[derive(Debug, Clone, thiserror::Error)]
+#[error("cannot use {path}: {reason}")]
+pub struct BadCertificates {
+    /// Path of the file.
+    pub path: String,
+    /// Description of the problem.
+    pub reason: String,
+}
 
 /// Content of the files in the URL.
 #[derive(Clone, Default)]
-pub(crate) struct Certificates {
+pub struct Certificates {
     /// Trusted authorities. `None` means those of the system.
-    pub(crate) root: Option<PemFile>,
+    pub root: Option<PemFile>,
     /// Client certificate and its private key.
-    pub(crate) identity: Option<(PemFile, PemFile)>,
+    pub identity: Option<(PemFile, PemFile)>,
 }
 
+/// File with certificates or a key.
 #[derive(Clone)]
-pub(crate) struct PemFile {
+pub struct PemFile {
     path: PathBuf,
-    pub(crate) bytes: Vec<u8>,
+    /// Content in PEM form.
+    pub bytes: Vec<u8>,
 }
 
 /// Extent of the verification of a server's certificate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Verify {
+pub enum Verify {
     /// No verification: `allow`, `prefer` and `require`.
     Nothing,
     /// Verification of the signature: `verify-ca`.
@@ -40,9 +50,10 @@ pub(crate) enum Verify {
 }
 
 impl Certificates {
-    pub(crate) fn read(settings: &SslSettings) -> Result<Self, DatabaseError> {
-        let root = settings.root.as_deref().map(PemFile::read).transpose()?;
-        let identity = match &settings.identity {
+    /// Reads the CA file, and the client certificate with its key.
+    pub fn read(root: Option<&Path>, identity: Option<&(PathBuf, PathBuf)>) -> Result<Self, BadCertificates> {
+        let root = root.map(PemFile::read).transpose()?;
+        let identity = match identity {
             Some((certificate, key)) => Some((PemFile::read(certificate)?, PemFile::read(key)?)),
             None => None,
         };
@@ -50,7 +61,7 @@ impl Certificates {
     }
 
     /// Returns the TLS configuration with this verification.
-    pub(crate) fn client_config(&self, verify: Verify) -> Result<ClientConfig, DatabaseError> {
+    pub fn client_config(&self, verify: Verify) -> Result<ClientConfig, BadCertificates> {
         let provider = Arc::new(ring::default_provider());
         let inner = match verify {
             Verify::Nothing => None,
@@ -63,7 +74,7 @@ impl Certificates {
         let verifier = ServerVerifier { verify, inner, provider: Arc::clone(&provider) };
         let builder = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
-            .map_err(|error| DatabaseError::BadUrl(error.to_string()))?
+            .expect("ring supports the default TLS versions")
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(verifier));
         let Some((certificate, key)) = &self.identity else { return Ok(builder.with_no_client_auth()) };
@@ -72,7 +83,7 @@ impl Certificates {
         builder.with_client_auth_cert(chain, private).map_err(|error| key.bad(&error.to_string()))
     }
 
-    fn roots(&self) -> Result<RootCertStore, DatabaseError> {
+    fn roots(&self) -> Result<RootCertStore, BadCertificates> {
         let mut store = RootCertStore::empty();
         let Some(root) = &self.root else {
             store.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
@@ -84,7 +95,7 @@ impl Certificates {
         Ok(store)
     }
 
-    fn unusable_root(&self, reason: &str) -> DatabaseError {
+    fn unusable_root(&self, reason: &str) -> BadCertificates {
         match &self.root {
             Some(root) => root.bad(reason),
             None => {
@@ -96,25 +107,25 @@ impl Certificates {
 }
 
 impl PemFile {
-    fn read(path: &Path) -> Result<Self, DatabaseError> {
+    fn read(path: &Path) -> Result<Self, BadCertificates> {
         let bytes = text::read_bytes(path).map_err(|error| bad(path, &error.to_string()))?;
         Ok(Self { path: path.to_owned(), bytes })
     }
 
     /// Returns the certificates of the file, at least one.
-    fn certificates(&self) -> Result<Vec<CertificateDer<'static>>, DatabaseError> {
+    fn certificates(&self) -> Result<Vec<CertificateDer<'static>>, BadCertificates> {
         let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&self.bytes).collect();
         let certificates = certificates.map_err(|error| self.bad(&error.to_string()))?;
         if certificates.is_empty() { Err(self.bad("the file contains no certificate")) } else { Ok(certificates) }
     }
 
-    fn bad(&self, reason: &str) -> DatabaseError {
+    fn bad(&self, reason: &str) -> BadCertificates {
         bad(&self.path, reason)
     }
 }
 
-fn bad(path: &Path, reason: &str) -> DatabaseError {
-    DatabaseError::BadCertificates { path: path.display().to_string(), reason: reason.to_owned() }
+fn bad(path: &Path, reason: &str) -> BadCertificates {
+    BadCertificates { path: path.display().to_string(), reason: reason.to_owned() }
 }
 
 /// Verifier of the server's certificate for all values of `sslmode`. The verifier of rustls alone always checks both
