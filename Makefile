@@ -92,7 +92,8 @@ test-deploy: package build ## build, check and run image, chart, units and packa
 test-failover: build ## lose a primary, RabbitMQ nodes and all data while orders arrive; print what it cost
 	OVERDUE_TEST_FAILOVER=all scripts/test-all failover
 
-test-upgrade: build ## run the previous version and this one side by side; UPGRADE_FROM=commit selects another
+test-upgrade: build ## compare the Rust API with the last release, and run both side by side; UPGRADE_FROM=commit runs another
+	scripts/check-api
 	before="$$(scripts/version-before $(UPGRADE_FROM))" && OVERDUE_TEST_VERSION_BEFORE="$$before" \
 	  $(LOCAL) $(CARGO) test --test upgrade -- --nocapture two_versions
 
@@ -128,6 +129,8 @@ check: ## check formatting, lints, documentation, dependencies and licences
 	$(CARGO) clippy --workspace --test '*' --features overdue/otel -- --deny warnings
 	RUSTDOCFLAGS='--deny warnings' $(CARGO) doc --workspace --features overdue/otel --no-deps --document-private-items
 	$(CARGO) check --locked --manifest-path fuzz/Cargo.toml
+	scripts/local need shellcheck shellcheck
+	shellcheck scripts/check-api scripts/last-release
 	scripts/check-layers
 	scripts/check-circles
 	scripts/check-licences

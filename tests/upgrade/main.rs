@@ -118,12 +118,18 @@ async fn of_two_versions_the_one_before_closes_nothing_during_a_watch() {
     world.execute("select overdue_begin_watch()").await;
     let order = world.overdue_order("tea").await;
     world.foreign().await.due_now(order.id.as_str().as_bytes()).await;
-    old.says("Overdue only watches").await;
-    old.kill().await;
+    old.says("only watches").await;
+    drop(old);
     assert_eq!((world.status(&order.id).await.as_str(), world.shelf("tea").await), ("pending", (9, 1)));
-    for arguments in [&["run"][..], &["order", "cancel", order.id.as_str()]] {
-        let output = before.command(&world, arguments).output().await.expect("the program runs");
-        assert_eq!(output.status.code(), Some(4), "{output:?}");
+    let output_of = async |arguments: &[&str]| before.command(&world, arguments).output().await.expect("it runs");
+    let cancelled = output_of(&["order", "cancel", order.id.as_str()]).await;
+    if output_of(&["watch", "--help"]).await.status.success() {
+        assert!(String::from_utf8_lossy(&cancelled.stderr).contains(store::WATCHING), "{cancelled:?}");
+    } else {
+        // A version without a watch does not start during one.
+        for output in [cancelled, output_of(&["run"]).await] {
+            assert_eq!(output.status.code(), Some(4), "{output:?}");
+        }
     }
 
     world.execute("select overdue_end_watch()").await;
