@@ -284,6 +284,20 @@ tests:
               description: 'The payment gateway rejects Overdue''s settings or does not answer. The worker''s log names the fault. Orders with a payment at this gateway stay pending.'
   - interval: 1m
     input_series:
+      - series: 'overdue_shop_time_offset_seconds{fitting_time_zone="+08:00"}'
+        values: '-28800x10'
+      - series: 'overdue_shop_time_offset_seconds{fitting_time_zone="none"}'
+        values: '0x10'
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: OverdueShopTimeZoneWrong
+        exp_alerts:
+          - exp_labels: { severity: warning, fitting_time_zone: '+08:00' }
+            exp_annotations:
+              summary: 'The shop file''s time_zone does not fit new orders'
+              description: 'New orders of the shop are dated in the past or the future. Value of `time_zone` that would fit: +08:00. Run `overdue doctor`.'
+  - interval: 1m
+    input_series:
       - series: 'overdue_refunds_needing_person'
         values: '1x10'
     alert_rule_test:
@@ -399,6 +413,7 @@ tests:
       - { eval_time: 80m, alertname: OverdueGatewayFaults, exp_alerts: [] }
       - { eval_time: 80m, alertname: OverdueGatewayCircuitOpen, exp_alerts: [] }
       - { eval_time: 80m, alertname: OverdueRefundsNeedPerson, exp_alerts: [] }
+      - { eval_time: 80m, alertname: OverdueShopTimeZoneWrong, exp_alerts: [] }
       - { eval_time: 80m, alertname: OverduePoolExhausted, exp_alerts: [] }
       - { eval_time: 80m, alertname: OverdueWaitsForServer, exp_alerts: [] }
       - { eval_time: 80m, alertname: OverdueMetricsBlind, exp_alerts: [] }

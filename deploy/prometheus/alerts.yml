@@ -159,6 +159,13 @@ groups:
         annotations:
           summary: 'Refunds need an operator'
           description: '{{ $value }} refunds are blocked until an operator decides. Run `overdue refunds list --state needs_person`.'
+      - alert: OverdueShopTimeZoneWrong
+        expr: 'max by (fitting_time_zone) (abs(overdue_shop_time_offset_seconds)) > 0'
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The shop file''s time_zone does not fit new orders'
+          description: 'New orders of the shop are dated in the past or the future. Value of `time_zone` that would fit: {{ $labels.fitting_time_zone }}. Run `overdue doctor`.'
       - alert: OverduePoolExhausted
         expr: 'overdue_database_pool_connections{state="used"} >= on (instance, pool) overdue_database_pool_connections{state="max"}'
         for: 5m

@@ -22,7 +22,7 @@ fn transaction(simulator: &Simulator, order: &Order) -> String {
 }
 
 /// Sends the notification of WeChat Pay about the order's trade.
-async fn notify(world: &World, simulator: &Simulator, order: &Order) -> NotificationOutcome {
+pub(crate) async fn notify(world: &World, simulator: &Simulator, order: &Order) -> NotificationOutcome {
     let (headers, body) = simulator.notification(order.id.as_str());
     world.notifications(&gateways(simulator, impatient())).take("wechat", &headers, &body).await.unwrap()
 }

@@ -372,6 +372,11 @@ async fn orders_of_a_shops_service_need_the_role_of_the_mirror_and_no_more() {
     }
     counts("select count(*) from order_log where to_status = 'closed' and order_id in ('closed', 'cancelled')", 3)
         .await;
+    // A new order takes the ID of the paid one.
+    shop.order("paid", -1);
+    shop.change("paid", |order| order.created_at = Some(order.payment_deadline - time::Duration::days(2)));
+    foreign.due_now(b"paid").await;
+    counts("select count(*) from orders where id = 'paid' and status = 'closed'", 1).await;
     worker.stop().await;
     for statement in
         ["update orders set id = 'x'", "delete from orders", "insert into order_items select * from order_items"]

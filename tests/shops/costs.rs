@@ -6,7 +6,7 @@ use store::{Actor, ItemReply, RemoteOrder, RemotePayment, ShopSearch};
 use tests::{World, read_by};
 use time::OffsetDateTime;
 
-use crate::shop::{Shop, id, load, reply_of};
+use crate::shop::{NOW, Shop, id, load, reply_of};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn recording_a_new_order_does_not_read_those_that_wait() {
@@ -58,5 +58,56 @@ async fn returning_a_coupon_of_mall_does_not_read_those_of_other_members() {
     assert!(matches!(reply_of(&reply, "101"), ItemReply::Done(_)), "{reply:?}");
     let entries = shop.status("Handler_read_next").await - before;
     assert!(entries < 200, "{entries} entries of indexes were read");
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn gaps_between_ids_do_not_enlarge_the_queries_and_late_rows_are_found_in_them() {
+    let world = World::without_broker().await;
+    let shop = Shop::open(&world, "mall").await;
+    let database = shop.database();
+    let mut search = database.new_orders(None).await.unwrap();
+    let insert = async |ids: Vec<u64>| {
+        let rows: Vec<String> = ids.iter().map(|id| format!("({id}, 1, {NOW}, 1, 0)")).collect();
+        shop.execute(&format!(
+            "insert into oms_order (id, member_id, create_time, pay_amount, status) values {}",
+            rows.join(",")
+        ))
+        .await;
+    };
+    insert((1..=900).map(|order| order << 32).collect()).await;
+    assert_eq!(database.find_new(&mut search).await.unwrap().waiting.len(), 900);
+
+    let late = (500 << 32) + 7;
+    insert(vec![late]).await;
+    let before = shop.status("Bytes_received").await;
+    let mut found = Vec::new();
+    for _ in 0..10 {
+        found.extend(database.find_new(&mut search).await.unwrap().waiting.into_iter().map(|order| order.id));
+    }
+
+    assert_eq!(found, [id(&late.to_string())]);
+    let bytes = shop.status("Bytes_received").await - before;
+    assert!(bytes < 20_000, "ten polls sent {bytes} bytes");
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn polls_by_a_numeric_time_share_their_prepared_statements() {
+    let world = World::without_broker().await;
+    let shop = Shop::open(&world, "mall").await;
+    shop.execute("truncate oms_order; alter table oms_order modify id bigint, modify create_time bigint").await;
+    let database = shop.database();
+    let mut search = database.new_orders(Some("2026-01-01T00:00:00Z")).await.unwrap();
+
+    for order in 1..=40 {
+        let row = format!("{order}, 1, unix_timestamp() - 3000 + 60 * {order}, 1, 0");
+        shop.execute(&format!("insert into oms_order (id, member_id, create_time, pay_amount, status) values ({row})"))
+            .await;
+        let found = database.find_new(&mut search).await.unwrap().waiting;
+        assert!(found.iter().any(|found| found.id == id(&order.to_string())), "{found:?}");
+    }
+
+    assert!(shop.status("Prepared_stmt_count").await < 20);
     world.close().await;
 }

@@ -113,8 +113,13 @@ async fn orders_with_a_common_trade_close_together_or_not_at_all() {
     let loaded = store.load(&[id("801")], None).await.unwrap();
     assert!(matches!(reply_of(&loaded, "801"), ItemReply::Locked(why) if why.contains("order 802, which is paid")));
 
-    // One message closes both, and both are on record.
+    // The shop loses that payment, which Overdue has seen.
     shop.execute("update tz_order set status = 1, is_payed = 0 where order_id = 802").await;
+    let loaded = store.load(&[id("801")], None).await.unwrap();
+    assert!(matches!(reply_of(&loaded, "801"), ItemReply::Locked(why) if why.contains("802, which needs an operator")));
+
+    // Without a payment, one message closes both, and both are on record.
+    world.execute("delete from orders where id = '802'").await;
     let requests = load(&*store, &["801"]).await;
     let reply = store.settle(&requests, &by(), None).await.unwrap();
     assert!(matches!(reply_of(&reply, "801"), ItemReply::Done(_)) && reply.items.len() == 1, "{reply:?}");
@@ -188,6 +193,7 @@ async fn a_cancelled_order_stays_cancelled_if_a_process_has_seen_it_open_a_momen
 async fn an_order_of_which_overdue_has_heard_closes_without_a_further_message() {
     let world = World::new().await;
     let shop = Shop::open(&world, "mall").await;
+    shop.allow_backdating();
     let process = shop.run(&world, &[("OVERDUE_SWEEP_EVERY", "100ms"), ("OVERDUE_SWEEP_GRACE", "0s")]);
     process.says("running").await;
     // Orders that have been due for longer would be found in another way, too.

@@ -16,7 +16,7 @@ use tests::{Process, SHOP_KEY, World, eventually, eventually_within, simulator, 
 use crate::shop::{NOW, Shop, id, load, reply_of};
 
 /// Starts a process that queries WeChat Pay.
-async fn run(shop: &Shop, world: &World, simulator: &Simulator) -> Process {
+pub(crate) async fn run(shop: &Shop, world: &World, simulator: &Simulator) -> Process {
     let mut settings = wechat_environment(simulator);
     settings.push(("OVERDUE_SWEEP_EVERY", "1s".to_owned()));
     let settings: Vec<(&str, &str)> = settings.iter().map(|(name, value)| (*name, value.as_str())).collect();
@@ -26,7 +26,7 @@ async fn run(shop: &Shop, world: &World, simulator: &Simulator) -> Process {
 }
 
 /// Opens a shop like litemall, whose customers have three seconds to pay.
-async fn litemall(world: &World) -> Shop {
+pub(crate) async fn litemall(world: &World) -> Shop {
     let shop = Shop::open(world, "litemall").await;
     shop.edit(&[("\nunqueried_gateways", "\n# unqueried_gateways"), ("minutes = 30", "minutes = 0.05")]);
     shop

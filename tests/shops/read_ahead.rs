@@ -13,6 +13,7 @@ use crate::shop::{NOW, Shop, add_orders, close, id, load};
 /// Opens mall with 40 further orders and a log of its statements.
 async fn mall(world: &World) -> (Shop, Arc<ShopDatabase>, Vec<OrderId>) {
     let shop = Shop::open_with_log(world, "mall").await;
+    shop.allow_backdating();
     add_orders(&shop, 40).await;
     let database = shop.database();
     (shop, database, (1001..=1040).map(|number| id(&number.to_string())).collect())

@@ -9,6 +9,7 @@ use crate::watch::add_order;
 async fn a_waiting_order_gets_its_reminder_and_one_that_the_shop_has_marked_as_paid_does_not() {
     let world = World::new().await;
     let shop = Shop::open(&world, "mall").await;
+    shop.allow_backdating();
     shop.edit(&[("# unqueried_gateways", "unqueried_gateways")]);
     for id in [201, 202] {
         add_order(&shop, id, 115.0).await;

@@ -73,7 +73,7 @@ async fn a_wrong_time_zone_is_named_before_an_order_is_recorded() {
     // With the right one, the order is older than the first search.
     shop.edit(&[("time_zone = \"+00:00\"", "time_zone = \"+08:00\"")]);
     let process = shop.run(&world, &[]);
-    process.says("orders were overdue before Overdue first ran or switched over, and stay open").await;
+    process.says("3 were overdue before Overdue first ran here or switched over").await;
     assert_eq!(shop.texts(&format!("select status from oms_order where id = {id}")).await, ["0"]);
     process.stop().await;
     world.close().await;

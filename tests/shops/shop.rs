@@ -10,6 +10,7 @@ use sqlx::mysql::MySqlRow;
 use sqlx::{AssertSqlSafe, Column as _, MySqlConnection, Row as _};
 use store::{CloseRequest, ItemReply, OrderStore, RemoteOrderTable, Reply};
 use tests::{MySqlKind, MySqlServer, Process, World, eventually, read, shop_tables};
+use tokio::process::Command;
 
 /// Present time of the shops, which write that of Shanghai.
 pub(crate) const NOW: &str = "utc_timestamp() + interval 8 hour";
@@ -150,10 +151,21 @@ impl Shop {
         std::fs::write(self.file(), edited).unwrap();
     }
 
+    /// States in the file that the test backdates its orders.
+    pub(crate) fn allow_backdating(&self) {
+        self.edit(&[("[orders]", "[orders]\nbackdated = true")]);
+    }
+
+    /// Returns a command of the program with the settings for this shop.
+    pub(crate) fn command(&self, world: &World, arguments: &[&str]) -> Command {
+        let mut command = world.command(arguments);
+        command.env("OVERDUE_SHOP_FILE", self.file()).env("OVERDUE_SHOP_DATABASE_URL", self.url());
+        command
+    }
+
     /// Starts worker and others over this shop, with these settings.
     pub(crate) fn run(&self, world: &World, settings: &[(&str, &str)]) -> Process {
-        let mut command = world.command(&["run"]);
-        command.env("OVERDUE_SHOP_FILE", self.file()).env("OVERDUE_SHOP_DATABASE_URL", self.url());
+        let mut command = self.command(world, &["run"]);
         command.envs(settings.iter().copied());
         world.start_command(command)
     }
@@ -190,6 +202,18 @@ fn text(row: &MySqlRow, column: usize) -> Option<String> {
     row.try_get_unchecked::<Option<Vec<u8>>, _>(column)
         .unwrap()
         .map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
+}
+
+/// Runs a command, and returns all that it prints.
+pub(crate) async fn output_of(mut command: Command) -> String {
+    let output = command.output().await.unwrap();
+    String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
+}
+
+/// Waits until a query of Overdue's database counts so many rows. `rows` is the query after `from`.
+pub(crate) async fn wait_for_rows(world: &World, count: i64, rows: &str) {
+    let query = format!("select count(*) from {rows}");
+    eventually(&format!("there are {count} of {rows}"), async || world.number(&query).await == count).await;
 }
 
 pub(crate) fn id(text: &str) -> OrderId {

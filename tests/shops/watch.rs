@@ -26,6 +26,7 @@ pub(crate) async fn add_order(shop: &Shop, id: u32, minutes_ago: f64) {
 async fn a_user_with_select_suffices_and_the_switch_closes_what_the_job_has_left() {
     let world = World::new().await;
     let shop = Shop::open(&world, "mall").await;
+    shop.allow_backdating();
     shop.execute("create user reader@'127.0.0.1' identified by 'secret'; grant select on mall.* to reader@'127.0.0.1'")
         .await;
     let reader = shop.url().replace("root", "reader:secret");
@@ -70,7 +71,7 @@ async fn a_user_with_select_suffices_and_the_switch_closes_what_the_job_has_left
     process.says("2 orders were due in the last hour and close at once; 2 are older").await;
     let waiting = async || shop.texts("select id from oms_order where status = 0 order by id").await;
     eventually("the orders of the last hour close", async || waiting().await == ["101", "102", "104"]).await;
-    process.says("and stay open").await;
+    process.says("and stay pending").await;
     let output = world.overdue(&["order", "close-old"]).await;
     assert!(String::from_utf8_lossy(&output.stdout).contains("close 2 orders"), "{output:?}");
     eventually("the old orders close", async || waiting().await == ["102"]).await;

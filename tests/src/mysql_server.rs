@@ -3,7 +3,7 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::LazyLock;
 
-use sqlx::mysql::MySqlConnectOptions;
+use sqlx::mysql::{MySqlConnectOptions, MySqlSslMode};
 use sqlx::{AssertSqlSafe, ConnectOptions as _, MySqlConnection};
 use tokio::net::TcpStream;
 use tokio::process::Command;
@@ -131,6 +131,8 @@ impl MySqlServer {
     /// If the server refuses it.
     pub async fn connect(&self, database: &str) -> MySqlConnection {
         let options = MySqlConnectOptions::new().host("127.0.0.1").port(self.port).username("root").database(database);
+        // Some tests give the server ciphers that the driver lacks.
+        let options = options.ssl_mode(MySqlSslMode::Disabled);
         // Filling a table takes seconds, and its statement is long.
         options.disable_statement_logging().connect().await.expect("a connection")
     }

@@ -24,6 +24,8 @@ pub const SHOP_KEY: (&str, &str) = ("shop", "a-shops-secret-that-guards-nothing"
 pub struct ShopOrder {
     /// `pending`, `paid`, `cancelled` or `closed`.
     pub status: String,
+    /// Time of creation, if the shop reports it.
+    pub created_at: Option<OffsetDateTime>,
     /// When it is due.
     pub payment_deadline: OffsetDateTime,
     /// Rises with each change.
@@ -116,6 +118,7 @@ impl ShopService {
         let order = ShopOrder {
             status: "pending".to_owned(),
             payment_deadline: OffsetDateTime::now_utc() + time::Duration::seconds(due_in_s),
+            created_at: None,
             revision: 1,
             amount_minor: 1999,
             payment: Value::Null,
@@ -392,10 +395,14 @@ impl State {
 
     fn tell(&self, id: &str) -> Value {
         let Some(order) = self.orders.get(id) else { return json!({ "id": id, "status": "unknown" }) };
-        json!({
+        let mut item = json!({
             "id": id, "status": order.status, "payment_deadline": text(order.payment_deadline), "revision": order.revision,
             "amount_minor": order.amount_minor, "currency": "CNY", "payment": order.payment, "payments": order.payments,
-        })
+        });
+        if let Some(created_at) = order.created_at {
+            item["created_at"] = text(created_at).into();
+        }
+        item
     }
 
     fn settle(&mut self, item: &Value) -> Value {

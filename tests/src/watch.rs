@@ -11,7 +11,8 @@ use crate::World;
 /// Tables about Overdue's own work, which a watch writes.
 const OPERATIONAL: &str =
     "{checks, gateways, minute_totals, operator_actions, order_book, order_trail, outbox, overdue_migrations,
-    parked, process_minutes, processes, registered_services, timers, watch_mode, watched_orders, watched_trades}";
+    parked, process_minutes, processes, registered_services, shop_sightings, timers, watch_mode, watched_orders,
+    watched_trades}";
 
 /// Report of `overdue watch --json`, with all its orders.
 #[derive(Debug)]

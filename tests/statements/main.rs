@@ -22,6 +22,7 @@ mod reminders;
 mod remote_orders;
 mod remote_statuses;
 mod reopened_stock;
+mod replaced_orders;
 mod row_security;
 mod rows;
 mod sessions;

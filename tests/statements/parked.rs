@@ -201,3 +201,20 @@ async fn each_reason_is_summarised_from_its_own_messages() {
     assert_eq!(summaries, [("stays_locked", 2, 1, Some("third")), ("unroutable", 1, 2, Some("second"))]);
     world.close().await;
 }
+
+#[tokio::test]
+async fn a_message_stays_parked_while_the_shop_contradicts_a_paid_copy() {
+    let world = World::without_broker().await;
+    orders(&world, "paid was-locked", "paid", "-1 minute").await;
+    orders(&world, "cancelled", "cancelled", "-1 minute").await;
+    parked(&world, "('paid', '{paid}'), ('was-locked', '{was-locked}'), ('cancelled', '{cancelled}')").await;
+    arrange(&world, "update parked set reason = 'unreadable_order' where detail <> 'was-locked'").await;
+
+    for (is_remote, held) in [(true, &["paid"][..]), (false, &[])] {
+        arrange(&world, &format!("delete from order_book; insert into order_book (is_elsewhere) values ({is_remote})"))
+            .await;
+        table(&world).clear_settled(0, 100).await.unwrap();
+        assert_eq!(texts(&world, "select detail from parked where state = 'held'").await, held);
+    }
+    world.close().await;
+}

@@ -31,6 +31,8 @@ impl BenchShop {
         let server = MySqlServer::start(&world, MySqlKind::MariaDb, &OPTIONS).await;
         let text = read(&format!("examples/shops/{}.toml", sql.name));
         let file = std::env::temp_dir().join(format!("overdue-bench-{}.toml", world.vhost));
+        // The bench makes orders due by backdating them.
+        let text = text.replace("[orders]", "[orders]\nbackdated = true");
         std::fs::write(&file, text.replace("# unqueried_gateways", "unqueried_gateways"))?;
         let tables = shop_tables(sql.name);
         let (tables, _sample_rows) = tables.split_once("\ninsert ").context("sample rows")?;

@@ -2,7 +2,7 @@
 //! other table in their place.
 
 /// Overdue's tables. Those of [`SHOP_TABLES`] may be views over a shop's own.
-pub(crate) const TABLES: [&str; 33] = [
+pub(crate) const TABLES: [&str; 35] = [
     "api_requests",
     "checks",
     "freed_stock",
@@ -29,7 +29,9 @@ pub(crate) const TABLES: [&str; 33] = [
     "refunds",
     "registered_services",
     "reminders",
+    "replaced_orders",
     "shop_closes",
+    "shop_sightings",
     "timers",
     "unreserved_orders",
     "watch_mode",

@@ -15,6 +15,6 @@ mod value;
 pub use check::{Report, RowChange, RowChangeKind, Severity, Trial};
 pub use connection::{ReadUrl, ShopError, ShopFault, ShopUrl};
 pub use file::{BadShopFile, ShopFile};
-pub use orders::{CloseResult, LoadedShopOrder, ShopDatabase, ShopOrder, ShopPayment, ShopTrade};
+pub use orders::{CloseResult, LoadedShopOrder, OrderTimes, ShopDatabase, ShopOrder, ShopPayment, ShopTrade};
 pub use search::{FoundOrder, FoundOrders, NewOrders, OrderTerms, TablePart};
 pub use start::{MALL, start_file};

@@ -1,5 +1,7 @@
 //! Time zones as users write them, converted to the form that the server accepts.
 
+use time::Duration;
+
 /// Offset such as `+08:00`, or name such as `Asia/Shanghai`. It has no character that needs escaping in SQL.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct TimeZone(String);
@@ -12,6 +14,12 @@ const CONSTANT_OFFSETS: [(&str, &str); 4] = [
     ("+09:00", "Asia/Tokyo Asia/Seoul"),
 ];
 
+/// Offsets in use that are not whole hours, in minutes.
+const FRACTIONAL_OFFSETS: [i64; 13] = [-570, -210, -150, 210, 270, 330, 345, 390, 525, 570, 630, 765, 825];
+
+/// Minutes by which an estimated offset may be off, because the clocks of shop and database differ.
+const DRIFT_MINUTES: i64 = 3;
+
 impl TimeZone {
     /// Reads a zone. `UTC`, `GMT+8` and similar forms become offsets. The error states the rule.
     pub(crate) fn parse(text: &str) -> Result<Self, &'static str> {
@@ -22,6 +30,16 @@ impl TimeZone {
         }
 
         Ok(offset_minutes(&text.to_uppercase()).map_or_else(|| Self(text.to_owned()), Self::of_offset))
+    }
+
+    /// Returns the zone for an offset that was read from an order, and is too small by the order's age.
+    pub(crate) fn estimate(offset: Duration, age_max: Duration) -> Option<Self> {
+        let minutes = offset.whole_minutes();
+        let possible = minutes - DRIFT_MINUTES..=minutes + age_max.whole_minutes();
+
+        let fractional = FRACTIONAL_OFFSETS.into_iter().find(|zone| (zone - minutes).abs() <= DRIFT_MINUTES);
+        let whole = (-12..=14).map(|hours| hours * 60).find(|zone| possible.contains(zone));
+        fractional.or(whole).map(Self::of_offset)
     }
 
     fn of_offset(minutes: i64) -> Self {
@@ -67,6 +85,16 @@ fn offset_minutes(zone: &str) -> Option<i64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_offset_is_found_although_the_order_is_some_minutes_old() {
+        let estimate = |offset, age| TimeZone::estimate(Duration::minutes(offset), Duration::minutes(age));
+
+        for (offset, zone) in [(481, "+08:00"), (445, "+08:00"), (0, "+00:00"), (-305, "-05:00"), (329, "+05:30")] {
+            assert_eq!(estimate(offset, 60).unwrap().as_str(), zone);
+        }
+        assert_eq!((estimate(945, 60), estimate(445, 5)), (None, None));
+    }
 
     #[test]
     fn spellings_of_an_offset_need_no_time_zone_tables() {

@@ -4,6 +4,7 @@
 //! `docs/order-service.openapi.json` describes, and `tables` by the SQL of a shop file. `search` finds orders in
 //! tables, and `upcoming_orders` finds the orders of a service that need a reminder.
 
+mod identity;
 mod missed_orders;
 mod reconcile;
 mod remote_store;
@@ -14,6 +15,7 @@ mod shop;
 mod tables;
 mod unclear_orders;
 mod upcoming_orders;
+mod zone_shift;
 
 pub use remote_store::RemoteStore;
 pub use replies::reply_to_load;

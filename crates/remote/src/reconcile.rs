@@ -79,13 +79,14 @@ impl Reconciler<'_> {
             }
         }
         replies.extend(self.reject_reopened(&pending).await?);
-        // An order that is paid in Overdue's table and pending at the shop goes to an operator. If it were reopened,
-        // Overdue would report its stored payment to the shop again, with the same idempotency key, each time it
-        // handles the order.
-        for (id, transaction) in self.table.paying_transactions(pending.iter().map(|closing| &closing.id)).await? {
-            let why =
-                format!("the order was paid by {transaction} and is pending again: set it to paid, or to cancelled");
-            replies.insert(id, ItemReply::Refused(why));
+        // An order that is paid in Overdue's table and pending at the shop goes to an operator: the shop may have lost
+        // the payment by restoring a backup, or the ID may belong to a new order.
+        let paid = pending.iter().map(|closing| &closing.id).filter(|id| kept[*id].facts.status == OrderStatus::Paid);
+        let transactions = self.table.paying_transactions(paid.clone()).await?;
+        for id in paid {
+            let by = transactions.get(id).map(|transaction| format!(" by {transaction}")).unwrap_or_default();
+            let why = format!("the order was paid{by} and is pending again: set it to paid, or to cancelled");
+            replies.insert(id.clone(), ItemReply::Refused(why));
         }
         let reopened = pending.into_iter().filter(|closing| !replies.contains_key(&closing.id));
         status_changes.extend(reopened.filter_map(|closing| {

@@ -16,9 +16,10 @@ use store::{
 };
 use trace::TraceParent;
 
+use crate::identity::separate_new_orders;
 use crate::missed_orders::MissedOrders;
 use crate::reconcile::Reconciler;
-use crate::replies::{remote_order, reply_to_load};
+use crate::replies::{close_request, remote_order, reply_to_load};
 use crate::shop::{LoadResult, ReportedOrder, Settled, Shop};
 use crate::unclear_orders::UnclearOrders;
 
@@ -69,6 +70,29 @@ impl RemoteStore {
         Ok(loaded)
     }
 
+    /// Keeps those orders open whose close would also close an order that needs an operator.
+    fn block_groups_of_refused(
+        &self,
+        reported: &HashMap<OrderId, ReportedOrder>,
+        items: &mut HashMap<OrderId, ItemReply<LoadedOrder>>,
+    ) {
+        let refused = items.iter().filter(|(_, reply)| matches!(reply, ItemReply::Refused(_)));
+        let refused: HashSet<OrderId> = refused.map(|(id, _)| id.clone()).collect();
+        if refused.is_empty() {
+            return;
+        }
+
+        for (id, order) in
+            reported.iter().filter(|(id, order)| order.status == OrderStatus::Pending && !refused.contains(*id))
+        {
+            let group = self.shop.with_groups(&[close_request(id, order)]);
+            if let Some(other) = group.iter().find(|other| refused.contains(&other.id)) {
+                let why = format!("it shares a trade with order {}, which needs an operator", other.id);
+                items.insert(id.clone(), ItemReply::Locked(why));
+            }
+        }
+    }
+
     /// Remembers the orders whose result is unknown after an attempt to settle them.
     fn note_unclear(&self, ids: &[OrderId], settled: &Result<Settled, StoreError>) {
         match settled {
@@ -117,6 +141,9 @@ impl OrderStore for RemoteStore {
                 reported.insert(id, facts);
             }
         }
+        let reused_ids = self.table.reused_ids();
+        items.extend(separate_new_orders(&*self.shop, &reused_ids, &mut reported).await?);
+        items.extend(reused_ids.load_replaced(gone.iter().map(|(id, ..)| id)).await?);
         let kept = self.update_copies(&reported, time, gateway).await?;
         let reconciler = Reconciler { shop: &*self.shop, table: &self.table, begun: self.begun.as_ref() };
         let unresolved = reconciler.agree(&reported, &kept).await?;
@@ -125,10 +152,12 @@ impl OrderStore for RemoteStore {
         for (id, mut loaded) in kept {
             let facts = &reported[&id];
             (loaded.facts.status, loaded.facts.deadline) = (facts.status, facts.deadline);
+            loaded.creation = facts.creation();
             loaded.revision = Some(facts.revision.clone());
             items.insert(id, ItemReply::Done(loaded));
         }
         items.extend(unresolved);
+        self.block_groups_of_refused(&reported, &mut items);
         for id in group_members {
             items.remove(&id);
         }
@@ -180,6 +209,10 @@ impl OrderStore for RemoteStore {
         self.table.store().backdated(ids).await
     }
 
+    async fn request_parking(&self, ids: &[OrderId]) -> Result<(), StoreError> {
+        self.table.store().request_parking(ids).await
+    }
+
     async fn return_to_outbox(&self, timeouts: &[EarlyTimeout]) -> Result<Option<ServerTime>, StoreError> {
         self.table.store().return_to_outbox(timeouts).await
     }
@@ -198,8 +231,7 @@ impl OrderStore for RemoteStore {
             begun.forget_ended().await?;
         }
         let Some(OverduePage { ids, next }) = self.shop.overdue(page).await? else { return Ok(None) };
-        // Orders that were long overdue at the switch from watching to closing stay open for an operator. A service
-        // lists them in every round, and each would be loaded again.
+        // Held orders stay open for an operator. A service lists them in every round, and each would be loaded again.
         Ok(Some(OverduePage { ids: self.table.without_held(ids).await?, next }))
     }
 }

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use order::{Deadline, Money, OrderId, OrderStatus};
 use store::{
-    Actor, CloseRequest, OverduePage, PageRequest, Payment, PendingOrder, RemotePayment, Revision, StoreError,
-    TradeNote,
+    Actor, CloseRequest, Creation, OverduePage, PageRequest, Payment, PendingOrder, RemotePayment, Revision,
+    StoreError, TradeNote,
 };
 use time::OffsetDateTime;
 
@@ -119,6 +119,14 @@ pub struct ReportedOrder {
     pub created_at: Option<OffsetDateTime>,
     /// Payments that have begun.
     pub payments: Vec<RemotePayment>,
+}
+
+impl ReportedOrder {
+    /// Returns the creation of the order, if the shop reports its time.
+    #[must_use]
+    pub fn creation(&self) -> Option<Creation> {
+        self.created_at.map(|at| Creation::with_converted_deadline(at, self.deadline))
+    }
 }
 
 /// Result of settling an order.

@@ -122,6 +122,7 @@ impl OrderReader {
 
 /// Returns an order of the shop with its trades. `defaults` has the gateways of orders without a reported payment.
 fn loaded(id: &OrderId, order: ReportedOrder, defaults: &HashMap<String, String>) -> LoadedOrder {
+    let creation = order.creation();
     let ReportedOrder { status, deadline, revision, amount, created_at, payments } = order;
     let trade = |gateway: String, trade_no: Option<String>, prepay, begun_at: Option<OffsetDateTime>| PaymentFacts {
         gateway,
@@ -143,5 +144,5 @@ fn loaded(id: &OrderId, order: ReportedOrder, defaults: &HashMap<String, String>
     }
     trades.extend(defaults.get(id.as_str()).map(|gateway| trade(gateway.clone(), None, Prepay::Attempted, None)));
     let facts = OrderFacts { status, deadline, payments: trades };
-    LoadedOrder { facts, revision: Some(revision), hold: None, trades: Vec::new() }
+    LoadedOrder { facts, creation, revision: Some(revision), hold: None, trades: Vec::new() }
 }

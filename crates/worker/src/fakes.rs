@@ -232,6 +232,7 @@ impl OrderStore for FakeStore {
                 (Some(reply), _) => reply,
                 (None, None) => ItemReply::Unknown,
                 (None, Some(facts)) => ItemReply::Done(LoadedOrder {
+                    creation: None,
                     facts: facts.clone(),
                     revision: Some(state.revision(id)),
                     hold: None,

@@ -8,7 +8,7 @@ use tests::{World, eventually, read};
 /// Undoes the migration of the curves.
 const UNDO: &str =
     "drop table minute_totals; alter table processes drop column paid; alter table process_minutes drop column paid;
-                    drop index orders_ended_by_deadline; delete from overdue_migrations where version >= 33";
+                    drop index orders_ended_by_deadline; delete from overdue_migrations where version = 33";
 
 /// Returns the definitions of the valid indexes of ended orders, without their names.
 async fn indexes(world: &World) -> Vec<String> {

@@ -406,8 +406,8 @@ texts! {
     watch_stock_in_service: "Your service changes the stock. Test it with `overdue shop verify`.", "库存由你的服务更改，请用 `overdue shop verify` 测试。";
     watch_sample_failed: "No close could be tried. The findings below give the reason.", "无法试关订单，原因见下方。";
     watch_switch: "Overdue orders at the switch", "切换时的逾期订单";
-    watch_switch_now: "Due in the last hour, would close at once: {}. Older, would wait for `overdue order close-old`: {}.", "最近一小时内到期、将立即关闭：{} 个。更早到期、将等待 `overdue order close-old`：{} 个。";
-    watch_switched: "Due in the hour before, closed at once: {}. Older, waited for `overdue order close-old`: {}.", "切换前一小时内到期、已立即关闭：{} 个。更早到期、等待 `overdue order close-old`：{} 个。";
+    watch_switch_now: "Due in the last hour, would close at once: {}. Older, would wait for your decision: {}.", "最近一小时内到期、将立即关闭：{} 个。更早到期、将等待人工决定：{} 个。";
+    watch_switched: "Due in the hour before, closed at once: {}. Older, waited for your decision: {}.", "切换前一小时内到期、已立即关闭：{} 个。更早到期、等待人工决定：{} 个。";
     watch_own_timeout: "To turn off your own timeout: {}", "关闭商城自带超时的方法：{}";
     watch_stops: "What would stop it?", "有哪些障碍？";
     watch_nothing_against: "Nothing speaks against switching over.", "可以切换，没有发现障碍。";

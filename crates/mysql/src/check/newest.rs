@@ -10,6 +10,7 @@ use super::examination::Check;
 use crate::connection::ShopError;
 use crate::file::Orders;
 use crate::orders::{Columns, Schema, Snapshot, read};
+use crate::search::zone_for_lag;
 use crate::statement::{Query, quoted, run_text};
 
 /// Names of the gateways that Overdue supports.
@@ -32,7 +33,7 @@ impl Check<'_> {
         self.examine_minutes().await?;
         self.describe_states(columns, &snapshot).await?;
         self.examine_gateways(&snapshot, gateways);
-        self.examine_times(&snapshot).await
+        self.examine_times(columns, &snapshot).await
     }
 
     /// Evaluates `minutes` for some orders, and reports the server's warnings as faults. The server only warns if it
@@ -116,16 +117,20 @@ impl Check<'_> {
 
     /// Compares the creation of the newest order with the database's time. An order from the future is a fault, because
     /// the time zone is wrong. An old order is only a note, because the shop may have had no customers.
-    async fn examine_times(&mut self, snapshot: &Snapshot) -> Result<(), ShopError> {
-        let ages = snapshot.rows.values().flatten().map(|row| snapshot.now - row.created_at);
-        // Time zones differ by up to 26 hours, so a wrong zone cannot explain a greater age.
-        let Some(age) = ages.filter(|age| age.abs() < Duration::hours(26)).min() else { return Ok(()) };
+    async fn examine_times(&mut self, columns: Columns, snapshot: &Snapshot) -> Result<(), ShopError> {
+        const VERIFY: &str = "place an order in the shop, and run the check again";
         let line = self.file.time_zone_line;
+
+        // Time zones differ by up to 26 hours, so a wrong zone cannot explain a greater age.
+        let ages = snapshot.rows.values().flatten().map(|row| snapshot.now - row.times.created_at);
+        let Some(age) = ages.filter(|age| age.abs() < Duration::hours(26)).min() else {
+            self.report.note(line, "`time_zone` is not verified: there is no order of the last day", VERIFY);
+            return Ok(());
+        };
+        let zone = zone_for_lag(self.connection, columns, age, Duration::HOUR).await?;
+
         if age < -Duration::minutes(2) {
-            let offset =
-                Query::new("select timestampdiff(minute, utc_timestamp(), now())").row(self.connection).await?;
-            let offset = offset.at(0).integer().unwrap_or_default();
-            let advice = match zone_name(offset - age.whole_minutes()) {
+            let advice = match zone {
                 Some(zone) if line.is_none() => {
                     format!("write the time zone of the shop above `[orders]`, probably time_zone = \"{zone}\"")
                 }
@@ -133,10 +138,15 @@ impl Check<'_> {
                 None => "correct `created`, for example by `create_time - interval 8 hour`".to_owned(),
             };
             self.report.fault(line, format!("the newest order was created {} in the future", hours(-age)), advice);
-        } else if age > Duration::hours(1) {
-            let advice = "if there is a newer one, `time_zone` is wrong";
-            self.report.note(line, format!("the newest order is {} old", hours(age)), advice);
+        } else if age > Duration::minutes(10) {
+            let advice = match zone.filter(|_| age >= Duration::HOUR) {
+                Some(zone) => format!("if it was placed just now, set time_zone = \"{zone}\"; otherwise {VERIFY}"),
+                None => VERIFY.to_owned(),
+            };
+            let problem = format!("`time_zone` is not verified: the newest order is {} old", hours(age));
+            self.report.note(line, problem, advice);
         }
+
         Ok(())
     }
 }
@@ -149,25 +159,4 @@ fn listed((column, values): &StateValues) -> String {
 
 fn hours(duration: Duration) -> String {
     format!("{} h {} min", duration.whole_hours(), duration.whole_minutes() % 60)
-}
-
-/// Returns the time zone, such as `+08:00`, for an estimated offset from UTC in minutes. The offset is rounded up to
-/// whole hours, because the estimate is too small by the age of the newest order.
-fn zone_name(minutes: i64) -> Option<String> {
-    let hours = minutes.div_euclid(60) + i64::from(minutes.rem_euclid(60) > 0);
-    let sign = if hours < 0 { '-' } else { '+' };
-    (-12..=14).contains(&hours).then(|| format!("{sign}{:02}:00", hours.abs()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_offset_is_found_although_the_newest_order_is_some_minutes_old() {
-        for (minutes, zone) in [(480, "+08:00"), (445, "+08:00"), (0, "+00:00"), (-300, "-05:00"), (-305, "-05:00")] {
-            assert_eq!(zone_name(minutes).as_deref(), Some(zone));
-        }
-        assert_eq!(zone_name(945), None);
-    }
 }

@@ -57,7 +57,7 @@ impl Check<'_> {
         let mut others = Vec::new();
         if ids.is_empty() {
             let is_due = |order: &ShopOrder| order.deadline.is_past(snapshot.now);
-            chosen.sort_by_key(|(_, order)| (!is_due(order), order.created_at));
+            chosen.sort_by_key(|(_, order)| (!is_due(order), order.times.created_at));
             chosen.truncate(TRIALS_MAX);
             let due = chosen.partition_point(|(_, order)| is_due(order));
             // The first due orders are shown. If none is due, the first of the other waiting orders are shown.

@@ -26,6 +26,8 @@ pub(super) struct OrdersTable {
     pub(super) waiting: Spanned<String>,
     pub(super) paid: Spanned<String>,
     pub(super) created: Spanned<String>,
+    #[serde(default)]
+    pub(super) backdated: bool,
     pub(super) minutes: Spanned<NumberOrText>,
     pub(super) amount_minor: Spanned<String>,
     pub(super) currency: Spanned<String>,

@@ -83,6 +83,7 @@ impl ShopFile {
             waiting: expression("waiting", &orders.waiting)?,
             paid: expression("paid", &orders.paid)?,
             created: expression("created", &orders.created)?,
+            is_backdated: orders.backdated,
             minutes: expression("minutes", &minutes)?,
             amount_minor: expression("amount_minor", &orders.amount_minor)?,
             currency: expression("currency", &currency)?,

@@ -13,6 +13,8 @@ pub(crate) struct Orders {
     /// Condition of orders that were paid, also after they were shipped or refunded.
     pub(crate) paid: Statement,
     pub(crate) created: Statement,
+    /// True if the shop writes past times into `created` on purpose.
+    pub(crate) is_backdated: bool,
     /// Minutes from the creation of an order to its payment deadline.
     pub(crate) minutes: Statement,
     /// Amount in the smallest unit of the currency.

@@ -82,6 +82,23 @@ impl Columns {
         }
     }
 
+    /// Returns the SQL for the last moment that has the local time of creation. It converts that time with the offset
+    /// of three hours later, and keeps the result if it converts back to the same local time.
+    pub(crate) fn repeated(self, created: &Statement) -> String {
+        if !self.has_local_times() {
+            return "null".to_owned();
+        }
+
+        let local = format!("({}\n)", created.text);
+        let utc = format!("convert_tz({local} + interval 3 hour, @@session.time_zone, '+00:00') - interval 3 hour");
+        format!("cast(if(convert_tz({utc}, '+00:00', @@session.time_zone) = {local}, {utc}, null) as datetime(6))")
+    }
+
+    /// Returns true if the meaning of the time of creation depends on `time_zone`.
+    pub(crate) fn has_local_times(self) -> bool {
+        self.created == Created::Datetime
+    }
+
     /// Adds the condition that an order was created at this time or later. An index on the column serves it.
     pub(crate) fn add_created_since(self, created: &Statement, since: OffsetDateTime, query: &mut Query) {
         let created = &created.text;

@@ -74,20 +74,22 @@ impl Snapshot {
         });
         let trades = ids.iter().flat_map(|id| index.trades(id).iter().map(|trade| (id.to_string(), (*trade).clone())));
         let group = Group {
-            orders: waiting().map(|(id, row)| (id.to_string(), row.deadline.to_string(), row.amount.minor)).collect(),
+            orders: waiting()
+                .map(|(id, row)| (id.to_string(), row.times.deadline.to_string(), row.amount.minor))
+                .collect(),
             trades: trades.collect(),
         };
         // Serializing cannot fail, because a group has only texts and numbers.
         let revision = serde_json::to_string(&group).unwrap_or_default();
-        let latest = waiting().map(|(_, row)| row.deadline).max();
+        let latest = waiting().map(|(_, row)| row.times.deadline).max();
         let order = |(id, row): &(OrderId, &OrderRow)| {
             let is_waiting = row.status == OrderStatus::Pending;
             let order = match &obstacle {
                 Some(other) if is_waiting => LoadedShopOrder::Blocked(format!("it shares a trade with {other}")),
                 _ => LoadedShopOrder::Order(ShopOrder {
                     status: row.status,
-                    deadline: latest.filter(|_| is_waiting).unwrap_or(row.deadline),
-                    created_at: row.created_at,
+                    deadline: latest.filter(|_| is_waiting).unwrap_or(row.times.deadline),
+                    times: row.times,
                     amount: row.amount.clone(),
                     trades: index.trades(id).iter().copied().cloned().collect(),
                     revision: revision.clone(),
@@ -116,6 +118,7 @@ mod tests {
     use time::OffsetDateTime;
 
     use super::*;
+    use crate::orders::shop_order::OrderTimes;
 
     fn id(text: &str) -> OrderId {
         OrderId::new(text).unwrap()
@@ -126,7 +129,8 @@ mod tests {
         let row = |(text, status, minute): &(&str, OrderStatus, i64)| {
             let created_at = OffsetDateTime::UNIX_EPOCH + time::Duration::minutes(*minute);
             let amount = Money { minor: 1, currency: "CNY".to_owned() };
-            (id(text), Ok(OrderRow { status: *status, created_at, deadline: Deadline::at(created_at), amount }))
+            let times = OrderTimes { created_at, repeated_at: None, deadline: Deadline::at(created_at) };
+            (id(text), Ok(OrderRow { status: *status, times, amount }))
         };
         let trade = |(order, number): &(&str, &str)| {
             (id(order), ShopTrade { gateway: "wechat".to_owned(), trade_no: (*number).to_owned() })

@@ -9,7 +9,7 @@ use time::{Duration, OffsetDateTime};
 
 use super::amount::minor_units;
 use super::columns::Schema;
-use super::shop_order::ShopTrade;
+use super::shop_order::{OrderTimes, ShopTrade};
 use super::values::ORDER_ID;
 use crate::connection::{ShopError, ShopFault};
 use crate::file::{Orders, ShopFile};
@@ -34,8 +34,7 @@ pub(crate) struct Snapshot {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct OrderRow {
     pub(crate) status: OrderStatus,
-    pub(crate) created_at: OffsetDateTime,
-    pub(crate) deadline: Deadline,
+    pub(crate) times: OrderTimes,
     pub(crate) amount: Money,
 }
 
@@ -105,11 +104,11 @@ async fn order_rows(
 }
 
 /// Returns the beginning of a query for rows that `order_row` interprets, up to `where`. The columns are: 0 ID, 1
-/// waiting, 2 paid, 3 created, 4 minutes, 5 amount, 6 currency.
+/// waiting, 2 paid, 3 created, 4 minutes, 5 amount, 6 currency, 7 second occurrence of `created`.
 pub(crate) fn select_orders(Schema { file, columns }: Schema<'_>) -> Query {
     let orders = &file.orders;
     Query::new(&format!(
-        "select {}\n, ({}\n) is true, ({}\n) is true, {}\n, ({}\n), ({}\n), ({}\n) from {}\n where ",
+        "select {}\n, ({}\n) is true, ({}\n) is true, {}\n, ({}\n), ({}\n), ({}\n), {} from {}\n where ",
         orders.id.text,
         orders.waiting.text,
         orders.paid.text,
@@ -117,6 +116,7 @@ pub(crate) fn select_orders(Schema { file, columns }: Schema<'_>) -> Query {
         orders.minutes.text,
         orders.amount_minor.text,
         orders.currency.text,
+        columns.repeated(&orders.created),
         orders.table.text,
     ))
 }
@@ -147,7 +147,10 @@ pub(crate) fn order_row(row: &Row, file: &ShopFile) -> Result<OrderRow, String> 
         let text = "not a whole number of the smallest unit, such as cents";
         mistake(amount_minor, &format!("`amount_minor` is `{}`, {text}", row.at(5)))
     })?;
-    Ok(OrderRow { status, created_at, deadline: Deadline::at(deadline), amount: Money { minor, currency: code } })
+
+    let repeated_at = row.at(7).instant().filter(|at| *at > created_at);
+    let times = OrderTimes { created_at, repeated_at, deadline: Deadline::at(deadline) };
+    Ok(OrderRow { status, times, amount: Money { minor, currency: code } })
 }
 
 async fn trades_of(

@@ -27,5 +27,5 @@ pub use self::database::ShopDatabase;
 pub(crate) use self::held_rows::HeldRows;
 pub(crate) use self::load::{Snapshot, lock_orders, now, order_row, read, select_orders};
 pub use self::payment::ShopPayment;
-pub use self::shop_order::{LoadedShopOrder, ShopOrder, ShopTrade};
+pub use self::shop_order::{LoadedShopOrder, OrderTimes, ShopOrder, ShopTrade};
 pub(crate) use self::values::Values;

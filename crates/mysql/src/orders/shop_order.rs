@@ -8,14 +8,25 @@ pub struct ShopOrder {
     pub status: OrderStatus,
     /// Payment deadline. Waiting orders with a common trade have the latest one among them.
     pub deadline: Deadline,
-    /// Time of creation.
-    pub created_at: OffsetDateTime,
+    /// Times of this order alone.
+    pub times: OrderTimes,
     /// Amount to be paid.
     pub amount: Money,
     /// Trades at payment gateways.
     pub trades: Vec<ShopTrade>,
     /// Text that changes with everything that matters for a close. Orders with a common trade share it.
     pub revision: String,
+}
+
+/// Times that the row of an order claims.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct OrderTimes {
+    /// Time of creation.
+    pub created_at: OffsetDateTime,
+    /// Second occurrence of the same local time, if clocks were put back after `created_at`.
+    pub repeated_at: Option<OffsetDateTime>,
+    /// Payment deadline, counted from `created_at`.
+    pub deadline: Deadline,
 }
 
 /// Trade at a payment gateway, by which a customer may pay an order.

@@ -1,19 +1,21 @@
 //! Finding orders that wait for their payment. The tables of most shops have no index for that, so new orders are found
 //! by their ID or time, and the others by reading the table in parts.
 
+mod clock;
 mod id_gaps;
 mod new_orders;
 mod table;
 mod waiting_orders;
 
-use order::{Deadline, Money, OrderId, OrderStatus};
+use order::{Money, OrderId, OrderStatus};
 use time::OffsetDateTime;
 
+pub(crate) use self::clock::zone_for_lag;
 pub use self::new_orders::NewOrders;
 pub use self::waiting_orders::TablePart;
 use crate::connection::{ShopError, ShopFault};
 use crate::file::ShopFile;
-use crate::orders::{Schema, order_row};
+use crate::orders::{OrderTimes, Schema, order_row};
 use crate::statement::Query;
 use crate::value::Row;
 
@@ -27,8 +29,10 @@ pub struct FoundOrder {
 }
 
 /// Orders that a search has found.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FoundOrders {
+    /// Time of the database after the query.
+    pub now: OffsetDateTime,
     /// Orders that wait for their payment.
     pub waiting: Vec<FoundOrder>,
     /// New orders that were paid or had ended before the search found them. They are listed only if the shop file has
@@ -39,10 +43,8 @@ pub struct FoundOrders {
 /// Terms on which an order is to be paid.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OrderTerms {
-    /// Time of creation.
-    pub created_at: OffsetDateTime,
-    /// Payment deadline of this order alone. Orders with a common trade wait for the latest one among them.
-    pub deadline: Deadline,
+    /// Times of this order alone. Orders with a common trade wait for the latest deadline among them.
+    pub times: OrderTimes,
     /// Amount to be paid.
     pub amount: Money,
 }
@@ -70,7 +72,7 @@ fn found(row: &Row, file: &ShopFile) -> Option<FoundOrder> {
     match order_row(row, file) {
         Ok(order) if order.status != OrderStatus::Pending => None,
         Ok(order) => {
-            let terms = OrderTerms { created_at: order.created_at, deadline: order.deadline, amount: order.amount };
+            let terms = OrderTerms { times: order.times, amount: order.amount };
             Some(FoundOrder { id, terms: Some(terms) })
         }
         // Column 1 is `waiting`. A row that does not wait may be incomplete, as a cart without an amount is.

@@ -10,7 +10,7 @@ use time::format_description::well_known::Rfc3339;
 
 use super::id_gaps::{GAPS_MAX, IdGaps};
 use super::{FoundOrders, Select, found, is_fault_of_row, select_ids};
-use crate::connection::{ShopError, ShopFault};
+use crate::connection::ShopError;
 use crate::file::ShopFile;
 use crate::orders::{Columns, ShopDatabase, now, padded, select_orders};
 use crate::statement::Query;
@@ -80,35 +80,6 @@ impl NewOrders {
 }
 
 impl ShopDatabase {
-    /// Fails if the newest orders were created in the future, because the time zone is wrong then. Their deadlines
-    /// would be wrong, too, and old orders would count as new.
-    pub async fn check_time_zone(&self) -> Result<(), ShopError> {
-        let ahead = self.read_orders(async |connection, schema| {
-            let (orders, now) = (&self.file.orders, now(connection).await?);
-            let newest = format!(
-                "select {} from {} order by {}\n desc limit 10",
-                schema.columns.created(&orders.created),
-                orders.table.text,
-                orders.id.text
-            );
-            let rows = Query::new(&newest).rows(connection).await?;
-            let ahead = rows.iter().filter_map(|row| Some(row.at(0).instant()? - now));
-            // Time zones differ by up to 26 hours, so a wrong zone cannot explain a greater difference.
-            Ok(ahead.filter(|ahead| ahead.abs() < time::Duration::hours(26)).min())
-        });
-        match ahead.await? {
-            Some(ahead) if ahead > time::Duration::minutes(10) => {
-                let line = self.file.time_zone_line.unwrap_or(self.file.orders.created.line);
-                let minutes = ahead.whole_minutes();
-                let text = format!(
-                    "the newest orders were created {minutes} minutes in the future, so `time_zone` is missing or wrong: `overdue shop check` names the right one"
-                );
-                Err(self.file.error(line, ShopFault::Misconfigured, text))
-            }
-            _ => Ok(()),
-        }
-    }
-
     /// Begins a search for new orders, at the position of an earlier search if there is one.
     pub async fn new_orders(&self, position: Option<&str>) -> Result<NewOrders, ShopError> {
         self.read_orders(async |connection, schema| {
@@ -140,17 +111,18 @@ impl ShopDatabase {
         let is_thorough = next.polls.is_multiple_of(RARELY);
         let rows = self.read_orders(async |connection, schema| {
             let select_where = select(schema);
-            match &mut next.cursor {
+            let rows = match &mut next.cursor {
                 Cursor::Ids { last, skipped } => {
                     self.rows_by_id(connection, &select_where, (last, skipped), is_thorough).await
                 }
                 Cursor::Times { last } => self.rows_by_time(connection, schema.columns, select_where, last).await,
-            }
+            };
+            Ok((rows?, now(connection).await?))
         });
-        let rows = rows.await?;
+        let (rows, now) = rows.await?;
         next.is_full = next.has_ids() && rows.len() >= ORDERS_MAX;
         *search = next;
-        let mut orders = FoundOrders::default();
+        let mut orders = FoundOrders { now, waiting: Vec::new(), ended: Vec::new() };
         for row in &rows {
             match found(row, &self.file) {
                 Some(order) => orders.waiting.push(order),

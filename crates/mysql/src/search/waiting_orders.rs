@@ -8,9 +8,9 @@ use std::collections::HashSet;
 
 use order::OrderId;
 
-use super::{FoundOrder, Select, found, is_fault_of_row, select_ids};
+use super::{FoundOrders, Select, found, is_fault_of_row, select_ids};
 use crate::connection::ShopError;
-use crate::orders::{ShopDatabase, select_orders};
+use crate::orders::{ShopDatabase, now, select_orders};
 use crate::statement::Query;
 use crate::value::Value;
 
@@ -18,7 +18,7 @@ use crate::value::Value;
 #[derive(Debug, Clone, PartialEq)]
 pub struct TablePart {
     /// Orders of this part that wait.
-    pub orders: Vec<FoundOrder>,
+    pub orders: FoundOrders,
     /// ID of the last row of this part. `None` if no rows follow.
     end: Option<Value>,
 }
@@ -61,23 +61,24 @@ impl ShopDatabase {
                 }
             }
             let rows = query.rows(connection).await?;
-            Ok(TablePart { orders: rows.iter().filter_map(|row| found(row, &self.file)).collect(), end })
+            let waiting = rows.iter().filter_map(|row| found(row, &self.file)).collect();
+            Ok(TablePart { orders: FoundOrders { now: now(connection).await?, waiting, ended: Vec::new() }, end })
         })
         .await
     }
 
     /// Returns those of these orders that still wait.
-    pub async fn still_waiting(&self, ids: &[OrderId]) -> Result<Vec<FoundOrder>, ShopError> {
+    pub async fn still_waiting(&self, ids: &[OrderId]) -> Result<FoundOrders, ShopError> {
         let result = self.waiting_among(ids, select_orders).await;
         if is_fault_of_row(&result) { self.waiting_among(ids, select_ids).await } else { result }
     }
 
-    async fn waiting_among(&self, ids: &[OrderId], select: Select) -> Result<Vec<FoundOrder>, ShopError> {
+    async fn waiting_among(&self, ids: &[OrderId], select: Select) -> Result<FoundOrders, ShopError> {
         let wanted: HashSet<&OrderId> = ids.iter().collect();
         self.read_orders(async |connection, schema| {
             let values = schema.columns.padded_ids(ids);
             if values.is_empty() {
-                return Ok(Vec::new());
+                return Ok(FoundOrders { now: now(connection).await?, waiting: Vec::new(), ended: Vec::new() });
             }
             let mut query = select(schema);
             let (id, waiting) = (&self.file.orders.id.text, &self.file.orders.waiting.text);
@@ -85,7 +86,8 @@ impl ShopDatabase {
             let rows = query.rows(connection).await?;
             // Rows with another ID are dropped: a case-insensitive collation also finds `a1` for `A1`.
             let found = rows.iter().filter_map(|row| found(row, &self.file));
-            Ok(found.filter(|order| wanted.contains(&order.id)).collect())
+            let waiting = found.filter(|order| wanted.contains(&order.id)).collect();
+            Ok(FoundOrders { now: now(connection).await?, waiting, ended: Vec::new() })
         })
         .await
     }

@@ -6,8 +6,8 @@ use std::time::Duration;
 use database::{Client, SqlxConnection};
 use finding::Finding;
 use store::{
-    GatewayEntry, MissingStock, OrderStore, PageRequest, ParkedGroup, ParkedTable, Processes, StoppedEndpoint,
-    StoppedEndpoints, StoreError,
+    GatewayEntry, MissingStock, OrderStore, PageRequest, ParkedGroup, ParkedTable, Processes, Sightings,
+    StoppedEndpoint, StoppedEndpoints, StoreError,
 };
 
 use crate::failure::Failure;
@@ -76,6 +76,7 @@ async fn process_findings(client: &Client, settings: &LocalSettings<'_>) -> Resu
     of_store.extend(store::setup_findings(client).await?);
     if settings.orders.registered().is_remote() {
         of_store.extend(store::remote_order_findings(client).await?);
+        of_store.extend(Sightings::new(client.clone()).clock().await?.finding());
     }
     of_store.extend(store::held_orders_finding(client).await?);
     findings.extend(of_store.into_iter().map(escaped));

@@ -32,7 +32,7 @@ pub(super) async fn enter(client: &Client, mode: Mode) -> Result<(), Failure> {
             let (at_once, held) = (period.closed_at_once.unwrap_or_default(), period.held.unwrap_or_default());
             tracing::warn!(
                 "switching from watching to closing: {at_once} orders were due in the last hour and close at once; \
-                 {held} are older and wait for `overdue order close-old`"
+                 {held} are older and wait for your decision"
             );
         }
     }

@@ -12,6 +12,7 @@ use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use relay::Backlog;
+use store::{ShopClock, Sightings};
 use tokio::time::timeout;
 
 use crate::telemetry::dropped_lines;
@@ -37,6 +38,7 @@ pub(super) struct Samples {
 struct Latest {
     backlog: Option<Backlog>,
     counts: Vec<Count>,
+    shop_clock: Option<ShopClock>,
     /// Queues of Overdue; also empty if the management API is not set up.
     queues: Vec<QueueState>,
     failures: u64,
@@ -61,15 +63,21 @@ impl Sampler {
             ticks.tick().await;
             let backlog = in_time(async { anyhow::Ok(relay::backlog(&mut *self.pool.get().await?).await?) }).await;
             let counts = self.counts().await;
+            let shop_clock = in_time(Sightings::new(self.client.clone()).clock()).await;
             let queues = match &self.management {
                 None => Some(Vec::new()),
                 Some((management, vhost)) => in_time(management.queues(vhost)).await,
             };
             let mut latest = samples.latest.lock().unwrap_or_else(PoisonError::into_inner);
-            if backlog.is_none() || counts.iter().any(|(.., count)| count.is_none()) || queues.is_none() {
+            if backlog.is_none()
+                || shop_clock.is_none()
+                || counts.iter().any(|(.., count)| count.is_none())
+                || queues.is_none()
+            {
                 latest.failures += 1;
             }
             (latest.backlog, latest.counts) = (backlog, counts);
+            latest.shop_clock = shop_clock;
             latest.queues = queues.unwrap_or_default();
             latest.queues.retain(|queue| queue.name.starts_with("overdue."));
         }
@@ -139,6 +147,12 @@ impl Latest {
         }
         for &(name, help, count) in &self.counts {
             count.map_or(Ok(()), |count| page.gauge(name, help, count as f64))?;
+        }
+        if let Some(clock) = &self.shop_clock {
+            let help = "Time by which new orders in the shop's table are consistently too old; negative: too young";
+            let zone = vec![("fitting_time_zone", clock.fitting_zone.clone().unwrap_or_else(|| "none".to_owned()))];
+            let offset = clock.offset().unwrap_or_default().as_seconds_f64();
+            page.gauges("shop_time_offset_seconds", help, &[(zone, offset)])?;
         }
         if self.queues.is_empty() {
             return Ok(());

@@ -25,9 +25,11 @@ impl RemoteStore {
         // A payment whose transaction is refunded, or pays another trade, does not pay its order, so the shop is not
         // told. `pay` on Overdue's table applies the same rule, and only records it. The others are reported with
         // idempotency keys, so a report can be repeated without loading the orders first.
-        let refunded_or_shared = self.table.refunded_or_shared(payments).await?;
+        let mut only_recorded = self.table.refunded_or_shared(payments).await?;
+        // The shop has deleted the replaced orders.
+        only_recorded.extend(self.table.reused_ids().replaced_among(payments.iter().map(|payment| &payment.id)).await?);
         let (not_reported, to_report): (Vec<Payment>, Vec<Payment>) =
-            payments.iter().cloned().partition(|payment| refunded_or_shared.contains(&payment.id));
+            payments.iter().cloned().partition(|payment| only_recorded.contains(&payment.id));
         let mut replies = HashMap::new();
         let mut time = ServerTime::from(OffsetDateTime::now_utc());
         if !not_reported.is_empty() {

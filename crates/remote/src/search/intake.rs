@@ -1,18 +1,21 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use mysql::{FoundOrder, FoundOrders, OrderTerms, ShopDatabase};
+use mysql::{FoundOrder, FoundOrders, ShopDatabase};
 use order::{Deadline, Money, OrderId, OrderStatus, Prepay};
-use store::{BegunCloses, RemoteOrder, RemotePayment, ShopSearch, StoreError, WatchLog, load_apart};
+use store::{
+    BegunCloses, ItemReply, OrderStore as _, RemoteOrder, RemotePayment, ShopSearch, StoreError, WatchLog, load_apart,
+};
 use time::OffsetDateTime;
 
 use crate::RemoteStore;
-use crate::tables::pending_order;
+use crate::tables::{Deadlines, Source, pending_orders};
 
 /// `Intake` copies the orders that the search has found in the shop's tables into Overdue's table, and arms them.
 /// During a watch it writes them into the record of the watch instead.
 pub(super) struct Intake {
     pub(super) database: Arc<ShopDatabase>,
+    pub(super) deadlines: Deadlines,
     pub(super) store: RemoteStore,
     /// Stored state of the search in Overdue's database, through which new orders are also inserted.
     pub(super) record: ShopSearch,
@@ -28,39 +31,46 @@ const PART_ORDERS_MAX: usize = 2048;
 impl Intake {
     /// Copies new pending orders into Overdue's table with their timeouts, reloads known ones that have changed, and
     /// stores `position`, at which the search continues. Unknown orders that were due before `old_before` are not
-    /// copied, because they wait for an operator's decision. Returns their number.
+    /// copied, because they wait for an operator's decision. Returns their deadlines.
     pub(super) async fn take(
         &self,
-        FoundOrders { waiting, ended }: FoundOrders,
+        found: &FoundOrders,
+        source: Source,
         old_before: Option<OffsetDateTime>,
         position: Option<&str>,
-    ) -> Result<i64, StoreError> {
+    ) -> Result<Vec<Deadline>, StoreError> {
+        let FoundOrders { waiting, ended, .. } = found;
+        let checked = self.deadlines.of_found(found, source).await?;
+
         if let Some((log, arm_from)) = &self.watch {
-            let waiting: Vec<_> = waiting.into_iter().map(pending_order).collect();
-            log.record_found(&waiting, &ended, Some(*arm_from)).await?;
+            log.record_found(&pending_orders(found, &checked), ended, Some(*arm_from)).await?;
             if position.is_some() {
                 self.record.record(&[], position).await?;
             }
-            return Ok(0);
+            return Ok(Vec::new());
         }
+
         let known = match waiting.len() + ended.len() {
             0 => HashMap::new(),
-            _ => self.record.known(&waiting.iter().map(|order| &order.id).chain(&ended).collect::<Vec<_>>()).await?,
+            _ => self.record.known(&waiting.iter().map(|order| &order.id).chain(ended).collect::<Vec<_>>()).await?,
         };
         // An order that ended before the search found it is loaded too, because it may have an open trade that the
         // customer could still pay.
-        let mut changed: Vec<OrderId> = ended.into_iter().filter(|id| !known.contains_key(id)).collect();
-        let (mut new, mut held) = (Vec::new(), 0);
-        for FoundOrder { id, terms } in waiting {
-            let deadline = terms.as_ref().map(|terms| terms.deadline);
-            let is_old = deadline.is_some_and(|deadline| old_before.is_some_and(|at| deadline.is_past(at)));
-            match known.get(&id) {
-                None if is_old => held += 1,
-                None => new.push(remote_order(id, terms)),
+        let mut changed: Vec<OrderId> = ended.iter().filter(|id| !known.contains_key(id)).cloned().collect();
+        let (mut new, mut old, mut unpaid_again) = (Vec::new(), Vec::new(), Vec::new());
+        for order @ FoundOrder { id, terms } in waiting {
+            let deadline = checked.get(id).map(|checked| checked.deadline);
+            let claimed = terms.as_ref().map(|terms| terms.times.deadline);
+            let is_old = claimed.zip(old_before).is_some_and(|(claimed, at)| claimed.is_past(at));
+            match known.get(id) {
+                None if is_old && !checked[id].is_backdated => old.extend(claimed),
+                None => new.push(remote_order(order, deadline)),
                 Some((OrderStatus::Pending, stored)) if deadline.is_none_or(|deadline| deadline == *stored) => {}
-                Some(_) => changed.push(id),
+                Some((OrderStatus::Paid, _)) => unpaid_again.push(id.clone()),
+                Some(_) => changed.push(id.clone()),
             }
         }
+
         // The position is stored with the last part, so that no order is skipped if the process dies before. The orders
         // of one poll usually fit into that part, and need one transaction.
         let (earlier, last) = new.split_at(new.len().saturating_sub(PART_ORDERS_MAX));
@@ -70,8 +80,18 @@ impl Intake {
         if !last.is_empty() || position.is_some() {
             self.record.record(last, position).await?;
         }
+
         self.load(&changed).await?;
-        Ok(held)
+        self.load_or_park(&unpaid_again).await?;
+        Ok(old)
+    }
+
+    /// Loads orders that have no timeout, and has those parked that need an operator.
+    async fn load_or_park(&self, ids: &[OrderId]) -> Result<(), StoreError> {
+        let mut loaded = load_apart(&self.store, ids).await?;
+        loaded.retain(|_, reply| matches!(reply, ItemReply::Refused(_)));
+
+        self.store.request_parking(&loaded.into_keys().collect::<Vec<_>>()).await
     }
 
     /// Loads orders that have changed at the shop, which updates Overdue's copy and arms their timeouts. An order whose
@@ -83,25 +103,21 @@ impl Intake {
 
 /// Returns Overdue's copy of a newly found order. The copy has no real trades: a customer may begin one until the
 /// deadline, so they are read from the shop when the order is due.
-fn remote_order(id: OrderId, terms: Option<OrderTerms>) -> RemoteOrder {
+fn remote_order(FoundOrder { id, terms }: &FoundOrder, deadline: Option<Deadline>) -> RemoteOrder {
     // `terms` is `None` if the shop's row is invalid. The order then gets placeholder values and is due at once, so
     // that the worker loads it and reports the mistake to an operator.
-    let terms = terms.unwrap_or_else(|| {
-        let now = OffsetDateTime::now_utc();
-        OrderTerms {
-            created_at: now,
-            deadline: Deadline::at(now),
-            amount: Money { minor: 0, currency: "CNY".to_owned() },
-        }
-    });
+    let (created_at, amount) = match terms {
+        Some(terms) => (terms.times.created_at, terms.amount.clone()),
+        None => (OffsetDateTime::now_utc(), Money { minor: 0, currency: "CNY".to_owned() }),
+    };
     // The gateway `none` means that no gateway is queried.
     let payment = RemotePayment { gateway: "none".to_owned(), trade_no: None, prepay: Prepay::None, begun_at: None };
     RemoteOrder {
-        id,
+        id: id.clone(),
         status: OrderStatus::Pending,
-        deadline: terms.deadline,
-        amount: terms.amount,
-        created_at: Some(terms.created_at),
+        deadline: deadline.unwrap_or(Deadline::at(created_at)),
+        amount,
+        created_at: Some(created_at),
         payments: vec![payment],
     }
 }

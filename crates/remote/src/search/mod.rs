@@ -11,6 +11,7 @@ mod pending_orders;
 mod table_reading;
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use database::Client;
@@ -21,12 +22,15 @@ use time::OffsetDateTime;
 use trace::Throttle;
 
 use self::intake::Intake;
+use crate::tables::Deadlines;
 use crate::{RemoteStore, ShopTables};
 
 /// Search for orders in the tables of a shop.
 pub struct OrderSearch {
     intake: Intake,
     is_leader: Box<dyn Fn() -> bool + Send + Sync>,
+    /// True if the whole table was read since the poll last began. Until then, rows from an interruption may be unseen.
+    has_read_table: AtomicBool,
     warnings: Throttle,
 }
 
@@ -49,8 +53,14 @@ impl OrderSearch {
         let shop = ShopTables::new(Arc::clone(&database), client.clone());
         let store = RemoteStore::new(Arc::new(shop), store::RemoteOrderTable::new(client.clone()));
         let (record, closes) = (ShopSearch::new(client.clone()), BegunCloses::new(client.clone()));
-        let intake = Intake { database, store, record, closes, watch: None };
-        Self { intake, is_leader: Box::new(is_leader), warnings: Throttle::default() }
+        let deadlines = Deadlines::new(Arc::clone(&database), client.clone());
+        let intake = Intake { database, deadlines, store, record, closes, watch: None };
+        Self {
+            intake,
+            is_leader: Box::new(is_leader),
+            has_read_table: AtomicBool::new(false),
+            warnings: Throttle::default(),
+        }
     }
 
     /// Makes the search write the orders that it finds into the log of a watch, instead of Overdue's table. Orders that

@@ -1,13 +1,15 @@
 //! Part of the search that polls the shop's table for new orders. Its position is stored in Overdue's database, so that
 //! the next leader continues there.
 
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use mysql::{NewOrders, ShopError};
 use store::StoreError;
+use time::OffsetDateTime;
 
 use super::{OrderSearch, REST_FACTOR};
-use crate::tables::store_error;
+use crate::tables::{Source, store_error};
 
 /// Time between two polls.
 const POLL_EVERY: Duration = Duration::from_millis(500);
@@ -18,6 +20,18 @@ const SLOW_POLL_MIN: Duration = Duration::from_millis(50);
 
 /// Maximum pause after a slow poll.
 const REST_MAX: Duration = Duration::from_mins(1);
+
+/// Time between two updates of the stored time up to which all orders were seen.
+const RECORD_SEEN_EVERY: Duration = Duration::from_secs(5);
+
+/// Progress of the poll in this process.
+struct Cursor {
+    orders: NewOrders,
+    /// Time of the last poll that reached the newest order.
+    polled_at: Option<OffsetDateTime>,
+    /// Last value of `polled_at` that was stored.
+    recorded_at: Option<OffsetDateTime>,
+}
 
 impl OrderSearch {
     /// Polls for new orders.
@@ -42,23 +56,14 @@ impl OrderSearch {
 
     /// Polls once, records the orders that were found, and returns the pause before the next poll. If `cursor` is
     /// `None`, it is created from the stored position. The cursor advances only after the orders are recorded.
-    async fn poll(&self, cursor: &mut Option<NewOrders>) -> Result<Duration, StoreError> {
+    async fn poll(&self, cursor: &mut Option<Cursor>) -> Result<Duration, StoreError> {
         let (database, record) = (&self.intake.database, &self.intake.record);
         let state = record.state().await?;
         let current = match cursor {
             Some(current) => current,
-            None => {
-                if state.position.is_none() {
-                    self.noting_outage(database.check_time_zone().await).await?;
-                }
-                let opened = self.noting_outage(database.new_orders(state.position.as_deref()).await).await?;
-                if state.position.is_none() {
-                    record.begin(&opened.position()).await?;
-                }
-                cursor.insert(opened)
-            }
+            None => cursor.insert(self.open_cursor(state.position.as_deref()).await?),
         };
-        let (mut next, started) = (current.clone(), Instant::now());
+        let (mut next, started) = (current.orders.clone(), Instant::now());
         let found = self.noting_outage(database.find_new(&mut next).await).await?;
         let took = started.elapsed();
         let pause = if next.has_more() {
@@ -74,9 +79,45 @@ impl OrderSearch {
             record.record_outage(None).await?;
         }
         let position = Some(next.position()).filter(|position| state.position.as_ref() != Some(position));
-        self.intake.take(found, state.old_before, position.as_deref()).await?;
-        *current = next;
+        let source = if next.has_ids() { Source::NewIds(current.polled_at) } else { Source::Other };
+        self.intake.take(&found, source, state.old_before, position.as_deref()).await?;
+
+        current.orders = next;
+        if !current.orders.has_more() {
+            self.note_seen_until(found.now, current).await?;
+        }
         Ok(pause)
+    }
+
+    /// Continues the search at its stored position, or begins the first search.
+    async fn open_cursor(&self, position: Option<&str>) -> Result<Cursor, StoreError> {
+        let (database, deadlines) = (&self.intake.database, &self.intake.deadlines);
+        self.has_read_table.store(false, Ordering::Relaxed);
+        deadlines.sightings.use_settings(&database.clock_settings()).await?;
+
+        if position.is_none()
+            && let Some(lag) = self.noting_outage(database.lag_of_future_orders().await).await?
+        {
+            deadlines.reject_future_orders(lag).await?;
+        }
+
+        let orders = self.noting_outage(database.new_orders(position).await).await?;
+        if position.is_none() {
+            self.intake.record.begin(&orders.position()).await?;
+        }
+        Ok(Cursor { orders, polled_at: None, recorded_at: None })
+    }
+
+    /// Notes that a row which is found from now on has appeared after this time.
+    async fn note_seen_until(&self, time: OffsetDateTime, cursor: &mut Cursor) -> Result<(), StoreError> {
+        cursor.polled_at = Some(time);
+
+        let is_due = cursor.recorded_at.is_none_or(|recorded_at| time - recorded_at >= RECORD_SEEN_EVERY);
+        if is_due && self.has_read_table.load(Ordering::Relaxed) {
+            self.intake.deadlines.sightings.record_seen_until(time).await?;
+            cursor.recorded_at = Some(time);
+        }
+        Ok(())
     }
 
     /// Passes on the result of a call to the shop's database. A failure is also recorded in Overdue's database, so that

@@ -1,14 +1,14 @@
 //! Part of the search that finds orders which the shop has paid, cancelled or extended, and loads them into Overdue's
 //! copy.
 
-use std::collections::HashMap;
+use std::collections::HashSet;
 use std::time::{Duration, Instant};
 
 use order::OrderId;
 use store::{PendingOrder, StoreError};
 
 use super::{OrderSearch, REST_FACTOR};
-use crate::tables::store_error;
+use crate::tables::{Source, store_error};
 
 /// Number of orders that are checked at a time.
 const ORDERS_MAX: usize = 512;
@@ -56,14 +56,14 @@ impl OrderSearch {
             let (pending, next) = self.intake.record.pending(after.as_ref(), ORDERS_MAX).await?;
             let ids: Vec<OrderId> = pending.iter().map(|order| order.id.clone()).collect();
             let begun = Instant::now();
-            let waiting = self.intake.database.still_waiting(&ids).await.map_err(store_error)?;
+            let found = self.intake.database.still_waiting(&ids).await.map_err(store_error)?;
             took += begun.elapsed();
-            let waiting: HashMap<_, _> = waiting.into_iter().map(|order| (order.id, order.terms)).collect();
-            let is_unchanged = |order: &PendingOrder| match waiting.get(&order.id) {
-                Some(Some(terms)) => terms.deadline == order.deadline,
-                // The order is pending, but its row at the shop is invalid, so there is no deadline to compare.
-                Some(None) => true,
-                None => false,
+            let checked = self.intake.deadlines.of_found(&found, Source::Other).await?;
+            let waiting: HashSet<&OrderId> = found.waiting.iter().map(|order| &order.id).collect();
+            // A waiting order whose row is invalid has no deadline to compare.
+            let is_unchanged = |order: &PendingOrder| {
+                waiting.contains(&order.id)
+                    && checked.get(&order.id).is_none_or(|checked| checked.deadline == order.deadline)
             };
             let changed = pending.into_iter().filter(|order| !is_unchanged(order)).map(|order| order.id);
             self.intake.load(&changed.collect::<Vec<_>>()).await?;

@@ -2,14 +2,16 @@
 //! Old orders, which were overdue before Overdue took over, are only counted, because an operator decides whether they
 //! close.
 
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use mysql::{FoundOrders, TablePart};
+use mysql::TablePart;
 use store::StoreError;
 use time::OffsetDateTime;
 
 use super::{OrderSearch, REST_FACTOR, RETRY_EVERY};
-use crate::tables::store_error;
+use crate::tables::{Source, store_error};
+use crate::zone_shift::ZONE_SPAN;
 
 /// Minimum time between two readings of the table.
 const READ_EVERY: Duration = Duration::from_secs(10);
@@ -28,16 +30,8 @@ impl OrderSearch {
                 self.lead().await;
             }
             match self.read_parts(rest_factor).await {
-                Ok(old) => {
-                    let is_first_reading = rest_factor == FIRST_REST_FACTOR;
-                    if old > 0 && is_first_reading {
-                        let advice = "cancel those that must not be closed, then run `overdue order close-old`";
-                        tracing::warn!(
-                            orders = old,
-                            advice,
-                            "orders were overdue before Overdue first ran or switched over, and stay open"
-                        );
-                    }
+                Ok(()) => {
+                    self.has_read_table.store(true, Ordering::Relaxed);
                     rest_factor = REST_FACTOR;
                     tokio::time::sleep(READ_EVERY).await;
                 }
@@ -46,26 +40,33 @@ impl OrderSearch {
         }
     }
 
-    /// Reads the whole table once, a part per query, and records the pending orders with their timeouts. Stores and
-    /// returns the number of old orders, which get no timeout.
-    async fn read_parts(&self, rest_factor: u32) -> Result<i64, StoreError> {
-        let (mut previous, mut old): (Option<TablePart>, _) = (None, 0);
+    /// Reads the whole table once, a part per query, and records the pending orders with their timeouts. Stores the
+    /// number of old orders, which get no timeout.
+    async fn read_parts(&self, rest_factor: u32) -> Result<(), StoreError> {
+        let source = if rest_factor == FIRST_REST_FACTOR { Source::FirstReading } else { Source::Other };
+        let mut previous: Option<TablePart> = None;
+        let (mut old_count, mut has_recent) = (0, false);
+
         while previous.as_ref().is_none_or(|part| !part.is_last()) {
-            let begun = Instant::now();
-            let mut part = self.intake.database.waiting_after(previous.as_ref()).await.map_err(store_error)?;
-            let rest = begun.elapsed().saturating_mul(rest_factor);
             let old_before = self.old_before().await?;
-            let found = FoundOrders { waiting: std::mem::take(&mut part.orders), ended: Vec::new() };
-            old += self.intake.take(found, old_before, None).await?;
+            let begun = Instant::now();
+            let part = self.intake.database.waiting_after(previous.as_ref()).await.map_err(store_error)?;
+            let rest = begun.elapsed().saturating_mul(rest_factor);
+
+            for deadline in self.intake.take(&part.orders, source, old_before, None).await? {
+                old_count += 1;
+                has_recent |= !deadline.is_past(part.orders.now - ZONE_SPAN);
+            }
             previous = Some(part);
             tokio::time::sleep(rest).await;
         }
-        self.intake.record.record_old(old).await?;
+
+        self.intake.record.record_old(old_count, has_recent && !self.intake.database.backdates()).await?;
         // A watch also records that it has now seen every pending order.
         if let Some((log, _)) = &self.intake.watch {
             log.record_listed().await?;
         }
-        Ok(old)
+        Ok(())
     }
 
     /// Returns the time that separates old orders from the others: an order with an earlier deadline is old. `None`

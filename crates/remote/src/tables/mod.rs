@@ -1,6 +1,8 @@
 //! Shop whose orders are in its own MySQL or MariaDB. `ShopTables` adapts the crate `mysql`, which runs the SQL of the
 //! shop file, to the trait `Shop`.
 
+mod deadlines;
+mod errors;
 mod payments;
 mod read_ahead;
 
@@ -9,7 +11,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use database::Client;
-use mysql::{CloseResult, FoundOrder, LoadedShopOrder, ShopDatabase, ShopError, ShopFault, ShopOrder, TablePart};
+use mysql::{CloseResult, FoundOrders, LoadedShopOrder, ShopDatabase, ShopOrder, TablePart};
 use order::{Deadline, OrderId, OrderStatus, Prepay};
 use store::{
     Actor, CloseRequest, OrderStore as _, OverduePage, PageRequest, Payment, PendingOrder, RemoteOrderTable,
@@ -17,6 +19,8 @@ use store::{
 };
 use time::OffsetDateTime;
 
+pub(crate) use self::deadlines::{CheckedDeadlines, Deadlines, Source};
+pub(crate) use self::errors::store_error;
 use self::read_ahead::ReadAhead;
 use crate::ShopService;
 use crate::shop::{LoadResult, NoVerdict, Outcome, ReportedOrder, Settled, Shop, Verdicts};
@@ -29,21 +33,26 @@ pub struct ShopTables {
     client: Client,
     /// Overdue's copy of the shop's orders, in its own PostgreSQL.
     table: RemoteOrderTable,
+    deadlines: Deadlines,
     read_ahead: ReadAhead,
     /// Service that records payments which the shop has missed, if the file names one.
     payment_service: Option<Arc<ShopService>>,
 }
-
-/// Maximum difference between the clocks of the shop's database and of this machine. Deadlines are compared with the
-/// clock of the shop's database, so a wrong one could close orders early.
-const SKEW_MAX: time::Duration = time::Duration::minutes(5);
 
 impl ShopTables {
     /// Returns the shop with this database. `client` connects to Overdue's own.
     #[must_use]
     pub fn new(database: Arc<ShopDatabase>, client: Client) -> Self {
         let read_ahead = ReadAhead::new(Arc::clone(&database), ShopSearch::new(client.clone()));
-        Self { database, read_ahead, table: RemoteOrderTable::new(client.clone()), client, payment_service: None }
+        let deadlines = Deadlines::new(Arc::clone(&database), client.clone());
+        Self {
+            database,
+            deadlines,
+            read_ahead,
+            table: RemoteOrderTable::new(client.clone()),
+            client,
+            payment_service: None,
+        }
     }
 
     /// Sets the service that records payments which the shop has missed.
@@ -57,12 +66,7 @@ impl ShopTables {
 impl Shop for ShopTables {
     async fn load(&self, ids: &[OrderId]) -> Result<(OffsetDateTime, Verdicts<LoadResult>), StoreError> {
         let (now, mut orders) = self.database.load(ids).await.map_err(store_error)?;
-        let skew = now - OffsetDateTime::now_utc();
-        if skew.abs() > SKEW_MAX {
-            let seconds = skew.whole_seconds();
-            let text = format!("the clock of the shop's database differs from this machine's by {seconds} s");
-            return Err(StoreError::Misconfigured(text));
-        }
+        self.deadlines.correct(&mut orders, now).await?;
         let gateways = registered_gateways(&self.client).await?;
         let gateways: HashSet<String> = gateways.into_iter().map(|gateway| gateway.name).collect();
         // A requested order is unknown unless the database has returned it. The database also returns orders that were
@@ -143,8 +147,8 @@ impl Shop for ShopTables {
     async fn pending(&self) -> Result<Option<Vec<PendingOrder>>, StoreError> {
         let (mut orders, mut previous) = (Vec::new(), None::<TablePart>);
         while previous.as_ref().is_none_or(|part| !part.is_last()) {
-            let mut part = self.database.waiting_after(previous.as_ref()).await.map_err(store_error)?;
-            orders.extend(part.orders.drain(..).map(pending_order));
+            let part = self.database.waiting_after(previous.as_ref()).await.map_err(store_error)?;
+            orders.extend(pending_orders(&part.orders, &self.deadlines.preview(&part.orders).await?));
             previous = Some(part);
         }
         Ok(Some(orders))
@@ -180,24 +184,14 @@ fn reported(order: ShopOrder, gateways: &HashSet<String>) -> ReportedOrder {
         deadline: order.deadline,
         revision: Revision(order.revision),
         amount: order.amount,
-        created_at: Some(order.created_at),
+        created_at: Some(order.times.created_at),
         payments,
     }
 }
 
-/// Converts a pending order that the search has found. `terms` is `None` if the order's row is invalid. The order is
-/// then due at once, so that a worker loads it and reports the mistake to an operator.
-pub(crate) fn pending_order(FoundOrder { id, terms }: FoundOrder) -> PendingOrder {
-    PendingOrder { id, deadline: terms.map_or_else(|| Deadline::at(OffsetDateTime::now_utc()), |terms| terms.deadline) }
-}
-
-pub(crate) fn store_error(error: ShopError) -> StoreError {
-    let text = error.to_string();
-    match error.fault {
-        ShopFault::Unreachable => StoreError::Unavailable(text),
-        ShopFault::Misconfigured => StoreError::Misconfigured(text),
-        ShopFault::Busy => StoreError::Busy(text),
-        ShopFault::Slow => StoreError::Slow(text),
-        ShopFault::Refused => StoreError::Refused(text),
-    }
+/// Returns the pending orders that the search has found. An order whose row is invalid is due at once, so that a worker
+/// loads it and reports the mistake to an operator.
+pub(crate) fn pending_orders(found: &FoundOrders, checked: &CheckedDeadlines) -> Vec<PendingOrder> {
+    let deadline = |id| checked.get(id).map_or(Deadline::at(found.now), |checked| checked.deadline);
+    found.waiting.iter().map(|order| PendingOrder { id: order.id.clone(), deadline: deadline(&order.id) }).collect()
 }

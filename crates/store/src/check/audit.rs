@@ -221,6 +221,8 @@ const CHECKS: [(&str, &str, &str); 20] = [
                left join timers t on split_part(k.routing_key, '.', 2) = 'timer'
                    and t.kind = split_part(named.id, ':', 1) and t.subject = substr(named.id, strpos(named.id, ':') + 1)
                where (o.id is null or o.status::text = 'pending'
+                  or o.status::text = 'paid' and k.reason = 'unreadable_order'
+                     and exists (select from order_book where is_elsewhere)
                   or exists (select from payments p
                              where p.order_id = o.id collate \"C\" and p.state = 'open' and p.gateway <> 'none' and p.not_found_at is null))
                  and coalesce(t.state, 'armed') = 'armed')",

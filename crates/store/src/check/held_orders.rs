@@ -4,7 +4,7 @@
 use database::Client;
 use finding::Finding;
 
-use crate::{OrderLocation, StoreError, registered_order_location};
+use crate::{OrderLocation, Sightings, StoreError, registered_order_location};
 
 /// Returns a finding with the number of held orders and what to do about them, or `None` if there are none.
 pub async fn held_orders_finding(client: &Client) -> Result<Option<Finding>, StoreError> {
@@ -27,8 +27,27 @@ pub async fn held_orders_finding(client: &Client) -> Result<Option<Finding>, Sto
     // Old orders in the shop's tables have no row in `orders`. The search for orders stores only their number.
     let in_shop = "select coalesce((select old_orders from order_book where old_before is not null), 0)";
     let count = count + client.query_value::<i64>(in_shop, &[]).await?;
-    let advice = "cancel those that must not be closed, then run `overdue order close-old`";
-    Ok((count > 0).then(|| Finding::new("orders of the shop", problem(count), advice)))
+    if count == 0 {
+        return Ok(None);
+    }
+
+    let advice = match is_time_zone_in_doubt(client).await? {
+        true => {
+            "leave them until new orders have confirmed `time_zone`, because a wrong zone makes fresh orders look \
+             old: place an order, then run `overdue doctor` (docs/mysql.md#time-zone)"
+        }
+        false => "cancel those that must not be closed, then run `overdue order close-old`",
+    };
+    Ok(Some(Finding::new("orders of the shop", problem(count), advice)))
+}
+
+/// Returns true if new orders contradict the shop file's time zone, or if none has confirmed it yet and a wrong zone
+/// could explain an old order.
+pub async fn is_time_zone_in_doubt(client: &Client) -> Result<bool, StoreError> {
+    let clock = Sightings::new(client.clone()).clock().await?;
+    let has_recent = "select exists (select from order_book where has_recent_old_orders)";
+
+    Ok(clock.is_contradicted() || (!clock.is_confirmed() && client.query_value(has_recent, &[]).await?))
 }
 
 fn problem(count: i64) -> String {

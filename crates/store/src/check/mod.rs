@@ -32,7 +32,7 @@ pub use self::health::{
     missing_indexes, orders_past_deadline, orders_unclear_at_gateway, parked_messages, refunds_needing_operator,
     refunds_waiting, timers_past_due,
 };
-pub use self::held_orders::held_orders_finding;
+pub use self::held_orders::{held_orders_finding, is_time_zone_in_doubt};
 pub use self::last_checks::{CheckRow, Checks};
 pub use self::processes::process_findings;
 pub use self::rights::{grant_roles, remote_order_findings};

@@ -30,8 +30,10 @@ pub async fn close_held_shop_orders(client: &Client) -> Result<Option<i64>, Stor
     Ok(Some(known + rows.first().map_or(Ok(0), |row| row.try_get(0))?))
 }
 
-/// Returns the number of orders that the switch from watching has held, or 0 if they have been released.
-pub async fn held_at_switch(client: &Client) -> Result<i64, StoreError> {
-    let count = "select coalesce((select held from watch_mode, order_book where held_before is not null), 0)";
+/// Returns the number of orders that the switch from watching has held, which is 0 after a start without a watch.
+/// Returns `None` if old orders are not held.
+pub async fn held_at_switch(client: &Client) -> Result<Option<i64>, StoreError> {
+    let count = "select (select coalesce((select held from watch_mode), 0) from order_book
+                         where held_before is not null)";
     Ok(client.query_value(count, &[]).await?)
 }

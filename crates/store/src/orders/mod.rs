@@ -24,14 +24,15 @@ pub use self::order_location::{
     registered_order_location, reset_order_location, set_function_search_paths,
 };
 pub use self::order_store::{
-    Actor, CloseRequest, ClosedOrder, EarlyTimeout, Hold, ItemReply, LoadedOrder, Obstacle, ObstacleKind, OrderStore,
-    OverduePage, PageCursor, PageRequest, Payment, PaymentOutcome, RecordedTrade, Reply, Revision, StoreResult,
-    TradeFinding, TradeNote, UnmatchedPayment,
+    Actor, CloseRequest, ClosedOrder, Creation, EarlyTimeout, Hold, ItemReply, LoadedOrder, Obstacle, ObstacleKind,
+    OrderStore, OverduePage, PageCursor, PageRequest, Payment, PaymentOutcome, RecordedTrade, Reply, Revision,
+    StoreResult, TradeFinding, TradeNote, UnmatchedPayment,
 };
 pub(crate) use self::postgres::pending_orders;
 pub use self::postgres::{
-    Attempt, BegunClose, BegunCloses, PendingOrder, PostgresStore, RemoteOrder, RemoteOrderTable, RemotePayment,
-    SearchState, ShopOutage, ShopSearch, order_statements,
+    Attempt, BegunClose, BegunCloses, CopiedOrder, PendingOrder, PostgresStore, RemoteOrder, RemoteOrderTable,
+    RemotePayment, ReusedIds, SearchState, ShopClock, ShopOutage, ShopSearch, Sighting, SightingContext, Sightings,
+    order_statements,
 };
 pub use self::pruning::{PruneReport, Pruning, keeps_settled_orders};
 pub use self::stock_repairs::{

@@ -70,9 +70,8 @@ pub async fn set_function_search_paths(client: &Client) -> Result<(), StoreError
 }
 
 /// Registers the location that this process has in its settings, unless one is registered. A remote location is
-/// registered only if no order is pending in this database. If the location is the database, orders that are overdue
-/// already are held from then on ([`crate::held_orders_finding()`]). Returns the conflict with the registered location, if
-/// any.
+/// registered only if no order is pending in this database. Orders that are overdue already are held from then on
+/// ([`crate::held_orders_finding()`]). Returns the conflict with the registered location, if any.
 ///
 /// # Errors
 /// [`StoreError`] if the database cannot be queried, or if none is registered and the clocks differ.
@@ -93,9 +92,11 @@ pub async fn register_order_location(
     let registered = client.long_transaction(async |transaction| {
         // `never` is infinity during a watch, and null otherwise. As `held_before` it holds all orders, and as
         // `switched_at` it shows that the switch to closing is still to come. Without a watch, `overdue_first_start`
-        // returns the time before which the orders of this database are held.
+        // returns the time before which the orders of this database are held. For the shop's tables, the search sets
+        // that time instead (`ShopSearch::begin`).
         let register = "insert into order_book (is_elsewhere, held_before, switched_at, place)
-                        select $1, coalesce(never, case when not $1 then overdue_first_start() end), never, $2
+                        select $1, coalesce(never, case when not $1 then overdue_first_start()
+                                                        when $2::text is null then clock_timestamp() end), never, $2
                         from (select (select timestamptz 'infinity' from watch_mode where ended_at is null) as never) watch
                         where not ($1 and exists (select from orders where status = 'pending'))
                         on conflict do nothing";

@@ -2,6 +2,7 @@
 //! its requests and replies.
 
 mod closing;
+mod creation;
 mod early_timeout;
 mod obstacle;
 mod page;
@@ -16,6 +17,7 @@ use order::OrderId;
 use trace::TraceParent;
 
 pub use self::closing::{Actor, CloseRequest, ClosedOrder, Hold, LoadedOrder, RecordedTrade, Revision};
+pub use self::creation::Creation;
 pub use self::early_timeout::EarlyTimeout;
 pub use self::obstacle::{Obstacle, ObstacleKind};
 pub use self::page::{OverduePage, PageCursor, PageRequest};
@@ -106,6 +108,13 @@ pub trait OrderStore: Send + Sync {
     async fn backdated(&self, ids: &[OrderId]) -> Result<HashSet<OrderId>, StoreError> {
         let _ = ids;
         Ok(HashSet::new())
+    }
+
+    /// Creates a timeout for each of these orders that has no parked message. Only a message can be parked, so this is
+    /// how the sweep and the search bring an order to an operator.
+    async fn request_parking(&self, ids: &[OrderId]) -> Result<(), StoreError> {
+        let _ = ids;
+        Ok(())
     }
 
     /// Writes timeouts that left their lanes too early back into the outbox, where they wait instead: a lane that

@@ -8,7 +8,7 @@
 --
 -- The second word of a routing key is the kind of timeout. For timers, `orders` has names of the form `kind:subject`.
 with checked as materialized (
-    select id, orders, split_part(routing_key, '.', 2) = 'timer' as of_timers from parked
+    select id, reason, orders, split_part(routing_key, '.', 2) = 'timer' as of_timers from parked
     where state = 'held' and reason = any($1::text[]) and id > $2 and orders <> '{}' and note is null
     order by id
     limit $3
@@ -21,6 +21,8 @@ settled as (
         left join timers t on c.of_timers
             and t.kind = split_part(named.id, ':', 1) and t.subject = substr(named.id, strpos(named.id, ':') + 1)
         where (o.id is null or o.status::text = 'pending'
+           -- The shop contradicts Overdue's paid copy of its order.
+           or o.status::text = 'paid' and c.reason = 'unreadable_order' and exists (select from order_book where is_elsewhere)
            or exists (select from payments p
                       where p.order_id = o.id collate "C" and p.state = 'open' and p.gateway <> 'none' and p.not_found_at is null offset 0))
           and coalesce(t.state, 'armed') = 'armed')

@@ -4,10 +4,11 @@
 use std::collections::{HashMap, HashSet};
 
 use order::{
-    Deadline, GatewayReport, OrderFacts, OrderId, OrderStatus, ParkReason, PaymentFacts, PaymentState, Receipt, Verdict,
+    Deadline, GatewayReport, OrderFacts, OrderId, OrderStatus, ParkReason, PaymentFacts, PaymentState, Receipt,
+    ReportedPayment, Verdict,
 };
 use payment::refund_no;
-use store::{Payment, TradeFinding, TradeNote, UnmatchedPayment, gateway_of};
+use store::{Creation, LoadedOrder, Payment, TradeFinding, TradeNote, UnmatchedPayment, gateway_of};
 use time::OffsetDateTime;
 
 /// `TradeQuery` names a trade whose state a gateway is to report, with the facts of its order that the answer depends
@@ -16,6 +17,8 @@ use time::OffsetDateTime;
 pub(crate) struct TradeQuery {
     pub(crate) id: OrderId,
     pub(crate) deadline: Deadline,
+    /// Creation of the order, which changes if another order takes its ID.
+    pub(crate) creation: Option<Creation>,
     pub(crate) payment: PaymentFacts,
     pub(crate) queried_at: OffsetDateTime,
     /// True if the gateway has reported the trade before.
@@ -30,7 +33,7 @@ pub(crate) struct TradeQuery {
 impl TradeQuery {
     /// Returns a query to close a trade about which the gateway has reported nothing yet.
     pub(crate) fn new(id: OrderId, deadline: Deadline, payment: PaymentFacts, queried_at: OffsetDateTime) -> Self {
-        Self { id, deadline, payment, queried_at, is_seen: false, is_other_seen: false, closes: true }
+        Self { id, deadline, creation: None, payment, queried_at, is_seen: false, is_other_seen: false, closes: true }
     }
 }
 
@@ -98,6 +101,15 @@ impl TradeAnswer {
         matches!(self.verdict, Verdict::Paid(_)) || order.is_none_or(applies)
     }
 
+    /// Returns true if another order has taken the ID during the query. The trade has then moved to the record of the
+    /// earlier order, where the sweep queries it again.
+    pub(crate) fn is_of_replaced_order(&self, order: &LoadedOrder) -> bool {
+        let is_other_order = self.query.creation.zip(order.creation).is_some_and(|(then, now)| then.at != now.at);
+        let has_trade = order.trades.iter().any(|trade| trade.trade_no == self.query.payment.trade_no);
+
+        is_other_order && !has_trade
+    }
+
     /// Returns the answer in the form that [`order::decide`] takes.
     pub(crate) fn report(&self) -> GatewayReport<'_> {
         GatewayReport { payment: &self.query.payment, verdict: &self.verdict }
@@ -146,6 +158,33 @@ impl TradeAnswer {
             went_back: *reason == ParkReason::RefundedAtGateway,
         })
     }
+}
+
+/// Returns a payment as money for an operator if it is older than the pending order that it would pay. For an order
+/// that has ended, the order store makes this decision.
+pub(crate) fn older_payment(
+    id: &OrderId,
+    order: &LoadedOrder,
+    trade: &PaymentFacts,
+    receipt: &Receipt,
+    now: OffsetDateTime,
+) -> Option<UnmatchedPayment> {
+    let is_older = order.facts.status == OrderStatus::Pending && order.creation?.is_after_payment(trade, receipt, now);
+
+    is_older.then(|| UnmatchedPayment {
+        id: Some(id.clone()),
+        gateway: trade.gateway.clone(),
+        trade_no: trade.trade_no.clone(),
+        money: ReportedPayment {
+            transaction_id: Some(receipt.transaction_id.clone()),
+            paid_at: receipt.paid_at,
+            amount: Some(receipt.amount.clone()),
+            said: Vec::new(),
+        },
+        problem: "the payment is older than the order, so it may belong to an earlier order with this number"
+            .to_owned(),
+        went_back: false,
+    })
 }
 
 /// Returns the payment to record for a gateway's receipt, with the refund number that the order store uses if the

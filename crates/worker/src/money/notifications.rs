@@ -21,7 +21,7 @@ use super::notification_outcome::{NotificationError, NotificationOutcome};
 use crate::gateway::close_protocol::describe_trade;
 use crate::gateway::gateway_client::{CallKind, GatewayClient};
 use crate::gateway::gateways::Gateways;
-use crate::gateway::trade_answer::payment_of;
+use crate::gateway::trade_answer::{older_payment, payment_of};
 use crate::resolve::shared_store::SharedStore;
 
 /// `Notifications` handles the notifications of payment gateways. Payments are recorded in the same way as those that a
@@ -180,23 +180,26 @@ impl Notifications {
         Ok(outcome)
     }
 
-    /// Finds the order of a trade, by the trade's number or else by its second number `other_no`, and credits it.
+    /// Finds the order of a trade, and credits it.
     async fn credit_trade(
         &self,
         client: &GatewayClient,
         notified: &NotifiedTrade,
     ) -> Result<NotificationOutcome, NotificationError> {
-        let (gateway, NotifiedTrade { trade_no, other_no, .. }) = (&client.name, notified);
-        let mut orders = self.trades.orders_of(gateway, trade_no).await?;
-        if let Some(other_no) = other_no.as_ref().filter(|_| orders.is_empty()) {
-            orders = self.trades.orders_of(gateway, other_no).await?;
-        }
+        let gateway = &client.name;
+        let mut orders = self.orders_of(gateway, notified).await?;
         match (orders.pop(), orders.pop()) {
             (None, _) => self.credit_unseen_order(client, notified).await,
             (Some(id), None) => {
                 // Given the gateway's name, `load` returns a payment at that gateway even if the shop has recorded
                 // none.
                 let loaded = self.store.store.load(std::slice::from_ref(&id), Some(gateway)).await?;
+                // If the shop has given the ID to a new order, the load has moved the trade to the earlier one.
+                let is_remote =
+                    matches!(loaded.items.get(&id), Some(ItemReply::Done(order)) if order.revision.is_some());
+                if is_remote && !self.orders_of(gateway, notified).await?.contains(&id) {
+                    return Err(NotificationError::Later(id, "its ID belongs to a new order".to_owned()));
+                }
                 self.credit(client, id, loaded, notified).await
             }
             // Only an operator can divide the money between several orders.
@@ -204,6 +207,16 @@ impl Notifications {
                 let detail = format!("the trade is on record for several orders, among them {other} and {id}");
                 Ok(NotificationOutcome::Mismatch(id, detail))
             }
+        }
+    }
+
+    /// Returns the orders of a trade, by the trade's number or else by its second number `other_no`.
+    async fn orders_of(&self, gateway: &str, notified: &NotifiedTrade) -> Result<Vec<OrderId>, NotificationError> {
+        let orders = self.trades.orders_of(gateway, &notified.trade_no).await?;
+
+        match &notified.other_no {
+            Some(other_no) if orders.is_empty() => Ok(self.trades.orders_of(gateway, other_no).await?),
+            _ => Ok(orders),
         }
     }
 
@@ -254,12 +267,13 @@ impl Notifications {
         NotifiedTrade { trade_no, trade, .. }: &NotifiedTrade,
     ) -> Result<NotificationOutcome, NotificationError> {
         let gateway = &client.name;
-        let LoadedOrder { facts, trades, .. } = match loaded.items.remove(&id) {
+        let order = match loaded.items.remove(&id) {
             Some(ItemReply::Done(loaded)) => loaded,
             Some(ItemReply::Unknown) => return Ok(NotificationOutcome::UnknownOrder),
             Some(ItemReply::Refused(detail)) => return Err(NotificationError::Later(id, detail)),
             _ => return Err(NotificationError::Later(id, "it is in use".to_owned())),
         };
+        let LoadedOrder { facts, trades, .. } = &order;
         if is_recorded_before_change(&facts.payments, gateway, trade_no) {
             return Ok(NotificationOutcome::Nothing);
         }
@@ -295,6 +309,9 @@ impl Notifications {
                 return Ok(NotificationOutcome::Nothing);
             }
         };
+        if let Some(older) = older_payment(&id, &order, &expected, &receipt, loaded.time.now()) {
+            return Ok(NotificationOutcome::Mismatch(id, older.problem));
+        }
         let payment = payment_of(&id, gateway, trade_no, receipt);
         let mut paid = self.store.store.pay(&[payment], &Actor::on_timeout("notification"), None).await?;
         match paid.items.remove(&id) {

@@ -17,7 +17,7 @@ use self::trade_rules::TradeRules;
 use super::order_source::OrderSource;
 use super::unknown_orders::UnknownOrders;
 use crate::gateway::gateway_settings::GatewaySettings;
-use crate::gateway::trade_answer::{TradeAnswer, TradeAnswers, TradeQuery, payment_of};
+use crate::gateway::trade_answer::{TradeAnswer, TradeAnswers, TradeQuery, older_payment, payment_of};
 use crate::outcome::{Outcome, Recheck, RetryTime};
 
 /// `DueOrder` is an order of a batch, as the order store returned it.
@@ -103,7 +103,10 @@ impl PlanRules {
         }
         let facts = loaded.map(|loaded| &loaded.facts);
         let all_answers = answers.of_order(id);
-        let answers: Vec<&TradeAnswer> = all_answers.iter().filter(|answer| answer.applies_to(facts)).collect();
+        let applies = |answer: &&TradeAnswer| {
+            answer.applies_to(facts) && !loaded.is_some_and(|loaded| answer.is_of_replaced_order(loaded))
+        };
+        let answers: Vec<&TradeAnswer> = all_answers.iter().filter(applies).collect();
         let reports: Vec<GatewayReport<'_>> = answers.iter().map(|answer| answer.report()).collect();
         // If the shop has returned the money of an order that has ended, nobody needs to decide anything.
         let needs_operator = |payment: &UnmatchedPayment| {
@@ -113,10 +116,18 @@ impl PlanRules {
         let notes = answers.iter().filter_map(|answer| answer.note());
         match (decide(facts, &reports, now), loaded) {
             (Decision::Unknown, _) | (_, None) => plan.end(id, self.unknown_order(order, &reports, now)),
-            (Decision::Close(deadline), Some(loaded)) => self.close(id, deadline, loaded, &answers, now, plan),
-            (Decision::Pay(paid, receipt), _) => {
-                plan.pay.push(payment_of(id, &paid.gateway, &paid.trade_no, receipt.clone()));
+            (Decision::Close(_) | Decision::Ask(_), Some(loaded)) if is_due_before_creation(loaded) => {
+                let detail = "`payment_deadline` is before `created_at`: check the time zones of both".to_owned();
+                plan.end(id, parked(ParkReason::UnreadableOrder, detail));
             }
+            (Decision::Close(deadline), Some(loaded)) => self.close(id, deadline, loaded, &answers, now, plan),
+            (Decision::Pay(paid, receipt), Some(loaded)) => match older_payment(id, loaded, paid, receipt, now) {
+                Some(older) => {
+                    plan.end(id, parked(ParkReason::PaymentMismatch, older.problem.clone()));
+                    plan.unmatched.push(older);
+                }
+                None => plan.pay.push(payment_of(id, &paid.gateway, &paid.trade_no, receipt.clone())),
+            },
             (Decision::Ask(payments), Some(loaded)) if self.source.queries_gateways() => {
                 let queries = payments.into_iter().map(|payment| trade_query(id, loaded, payment, now));
                 plan.queries.push((id.clone(), queries.collect()));
@@ -224,10 +235,15 @@ impl Plan {
     }
 }
 
+fn is_due_before_creation(order: &LoadedOrder) -> bool {
+    order.facts.status == OrderStatus::Pending && order.creation.is_some_and(|creation| creation.contradicts_deadline)
+}
+
 fn trade_query(id: &OrderId, loaded: &LoadedOrder, payment: &PaymentFacts, now: OffsetDateTime) -> TradeQuery {
     let seen = loaded.trades.iter().filter(|trade| trade.is_seen && trade.gateway == payment.gateway);
     let (own, others): (Vec<_>, Vec<_>) = seen.partition(|trade| trade.trade_no == payment.trade_no);
     TradeQuery {
+        creation: loaded.creation,
         is_seen: !own.is_empty(),
         is_other_seen: !others.is_empty(),
         ..TradeQuery::new(id.clone(), loaded.facts.deadline, payment.clone(), now)

@@ -1,7 +1,7 @@
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
-use order::OrderId;
+use order::{OrderId, ParkReason};
 use store::{Actor, OverduePage, PageRequest, StoreError};
 use tokio_util::sync::CancellationToken;
 
@@ -77,6 +77,7 @@ impl OrderSweep {
             };
             let outcomes = self.settle_page(&page.ids, &mut settle_wait_max).await?;
             self.record_outcomes(&outcomes).await;
+            self.park_unreadable(&outcomes).await;
             let handed_over = |(id, outcome)| matches!(outcome, Outcome::HandedOver(_)).then_some(id);
             let free = self.gateway_orders_max.saturating_sub(at_gateway.len());
             at_gateway.extend(outcomes.into_iter().filter_map(handed_over).take(free));
@@ -133,6 +134,19 @@ impl OrderSweep {
     /// Returns true after an interruption if the order store answers and the program does not stop.
     async fn can_go_on(&self) -> bool {
         !self.context.retry_until.shutdown().is_cancelled() && self.store.store.ready().await.is_ok()
+    }
+
+    /// Has the orders parked whose rows are invalid, because they may have no message that would bring them to an
+    /// operator. After an error, a later round tries again.
+    async fn park_unreadable(&self, outcomes: &HashMap<OrderId, Outcome>) {
+        let is_unreadable =
+            |outcome: &Outcome| matches!(outcome, Outcome::Parked { reason: ParkReason::UnreadableOrder, .. });
+        let ids: Vec<OrderId> =
+            outcomes.iter().filter(|(_, outcome)| is_unreadable(outcome)).map(|(id, _)| id.clone()).collect();
+
+        if let Err(error) = self.store.store.request_parking(&ids).await {
+            tracing::warn!(%error, "orders with invalid rows cannot be parked");
+        }
     }
 
     /// Counts the orders that were settled, and delays those that were not.

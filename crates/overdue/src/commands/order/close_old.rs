@@ -24,8 +24,18 @@ pub(crate) struct OldStock {
 
 /// Releases the held orders to the sweep, and prints their number.
 pub(super) async fn close_old(database: &DatabaseSettings, stock: &OldStock) -> Result<(), Failure> {
-    match release(&servers::migrated_client(database).await?, stock).await? {
+    let client = servers::migrated_client(database).await?;
+    let is_service = store::registered_order_location(&client).await? == Some(OrderLocation::ShopService);
+    let may_be_unlisted = is_service && store::held_at_switch(&client).await?.is_some();
+    let is_zone_in_doubt = store::is_time_zone_in_doubt(&client).await?;
+
+    match release(&client, stock).await? {
+        0 if may_be_unlisted => print("no old orders are known yet; the sweep will close any that the service lists"),
         0 => print("no old orders are held, so there is nothing to close"),
+        count if is_zone_in_doubt => print(format_args!(
+            "the sweep will close {count} orders; because `time_zone` is not confirmed, those that may be recent \
+             first get their full time to pay"
+        )),
         count => print(format_args!("the sweep will close {count} orders within a minute")),
     }
     Ok(())
@@ -41,10 +51,10 @@ async fn release(client: &Client, stock: &OldStock) -> Result<i64, Failure> {
             // `close_held_orders` counts Overdue's copies of the orders, which exist only for orders that the sweep has
             // reached. The number that was stored at the end of the watch may therefore be higher.
             let held = store::held_at_switch(client).await?;
-            if held > 0 && stock.without_stock {
+            if held.is_some() && stock.without_stock {
                 return Err(refuse_flag("the shop's service decides about the stock"));
             }
-            Ok(store::close_held_orders(client, true).await?.max(held))
+            Ok(store::close_held_orders(client, true).await?.max(held.unwrap_or_default()))
         }
         Some(OrderLocation::ShopTables(_)) if stock.without_stock => {
             Err(refuse_flag("the shop file defines what a close changes"))

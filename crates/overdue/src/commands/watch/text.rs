@@ -33,7 +33,7 @@ pub(crate) fn lines(report: &Report) -> Vec<String> {
     if period.ended_at.is_some() {
         let (at_once, held) = (period.closed_at_once.unwrap_or_default(), period.held.unwrap_or_default());
         let (at_once, held) = (orders(at_once), number(held));
-        let answer = format!("{at_once} closed at once; {held} older ones waited for `overdue order close-old`");
+        let answer = format!("{at_once} closed at once; {held} older ones waited for your decision");
         section("What happened at the switch?", vec![answer]);
         return lines;
     }
@@ -117,7 +117,7 @@ fn switch(Report { pending, own_timeout, .. }: &Report) -> Vec<String> {
     let mut answers = match pending {
         Some(PendingOrders { close_at_once, held, .. }) => vec![
             format!("{} that were due in the last hour would close at once", orders(*close_at_once)),
-            format!("{} older ones would wait for `overdue order close-old`", number(*held)),
+            format!("{} older ones would wait for your decision", number(*held)),
         ],
         None => vec!["unknown, because the pending orders cannot be listed".to_owned()],
     };

@@ -5,11 +5,15 @@ use std::time::Duration;
 
 use order::{Deadline, Operator, OrderFacts, OrderId, PaymentFacts};
 
+use super::creation::Creation;
+
 /// Order as it was loaded.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LoadedOrder {
     /// Facts for the decision.
     pub facts: OrderFacts,
+    /// Creation of the order, if its time is known.
+    pub creation: Option<Creation>,
     /// Version of the order, which a [`CloseRequest`] must repeat.
     pub revision: Option<Revision>,
     /// Reason why the order stays open until an operator decides how to close old orders, if there is one.

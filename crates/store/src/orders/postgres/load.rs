@@ -8,7 +8,7 @@ use tokio_postgres::Row;
 use trace::causes;
 
 use crate::sql::DatabaseClock;
-use crate::{Hold, ItemReply, LoadedOrder, RecordedTrade, Reply, StoreResult};
+use crate::{Creation, Hold, ItemReply, LoadedOrder, RecordedTrade, Reply, StoreResult};
 
 pub(super) const LOAD: &str = include_str!("load.sql");
 
@@ -73,9 +73,25 @@ fn order_item(row: &Row) -> Result<ItemReply<LoadedOrder>, tokio_postgres::Error
         None => return Ok(ItemReply::Unknown),
     };
     Ok(match facts {
-        Ok(facts) => ItemReply::Done(LoadedOrder { facts, revision: None, hold, trades }),
+        Ok(facts) => ItemReply::Done(LoadedOrder {
+            creation: creation(row, facts.deadline)?,
+            facts,
+            revision: None,
+            hold,
+            trades,
+        }),
         Err(problem) => ItemReply::Refused(problem),
     })
+}
+
+/// Returns the creation of a row's order. In Overdue's own table, a deadline in the past is intended, as in an import.
+fn creation(row: &Row, deadline: Deadline) -> Result<Option<Creation>, tokio_postgres::Error> {
+    let Some(at) = row.try_get("created_at")? else { return Ok(None) };
+
+    Ok(Some(match row.try_get("is_view")? {
+        true => Creation::with_converted_deadline(at, deadline),
+        false => Creation { at, contradicts_deadline: false },
+    }))
 }
 
 /// Adds the payment of a further row to its order.

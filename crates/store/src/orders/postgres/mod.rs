@@ -30,8 +30,8 @@ use self::locks::{LOCK_ORDERS, OrderLocks};
 use self::payments::{IS_PAYMENT_RECORDED, open_payments, trade_notes, unmatched_payments};
 pub(crate) use self::remote::pending_orders;
 pub use self::remote::{
-    Attempt, BegunClose, BegunCloses, PendingOrder, RemoteOrder, RemoteOrderTable, RemotePayment, SearchState,
-    ShopOutage, ShopSearch,
+    Attempt, BegunClose, BegunCloses, CopiedOrder, PendingOrder, RemoteOrder, RemoteOrderTable, RemotePayment,
+    ReusedIds, SearchState, ShopClock, ShopOutage, ShopSearch, Sighting, SightingContext, Sightings,
 };
 use self::settle::{REFUNDED_OR_SHARED, close, pay};
 use self::uuid_spellings::UuidSpellings;
@@ -195,6 +195,10 @@ impl OrderStore for PostgresStore {
 
     async fn backdated(&self, ids: &[OrderId]) -> Result<HashSet<OrderId>, StoreError> {
         overdue::backdated(&self.client, ids).await
+    }
+
+    async fn request_parking(&self, ids: &[OrderId]) -> Result<(), StoreError> {
+        overdue::request_parking(&self.client, ids).await
     }
 
     async fn return_to_outbox(&self, timeouts: &[EarlyTimeout]) -> Result<Option<ServerTime>, StoreError> {

@@ -35,3 +35,17 @@ pub(super) async fn backdated(client: &Client, ids: &[OrderId]) -> Result<HashSe
                                  and l.at > o.payment_deadline - interval '0.2 seconds'))";
     order_ids(&client.query(backdated, &[&ids]).await?, "id")
 }
+
+/// Creates timeouts for those of these orders that no parked message names.
+pub(super) async fn request_parking(client: &Client, ids: &[OrderId]) -> Result<(), StoreError> {
+    if ids.is_empty() {
+        return Ok(());
+    }
+
+    let ids: Vec<&str> = ids.iter().map(OrderId::as_str).collect();
+    let arm = "insert into outbox (order_id, due_at)
+               select wanted.id, clock_timestamp() from unnest($1::text[]) as wanted (id)
+               where not exists (select from parked where state = 'held' and orders @> array[wanted.id])";
+    client.execute(arm, &[&ids]).await?;
+    Ok(())
+}

@@ -15,7 +15,13 @@ fn rules(source: OrderSource) -> PlanRules {
 }
 
 fn loaded(facts: OrderFacts) -> ItemReply<LoadedOrder> {
-    ItemReply::Done(LoadedOrder { facts, revision: Some(Revision("7".to_owned())), hold: None, trades: Vec::new() })
+    ItemReply::Done(LoadedOrder {
+        creation: None,
+        facts,
+        revision: Some(Revision("7".to_owned())),
+        hold: None,
+        trades: Vec::new(),
+    })
 }
 
 fn attempts(made: u32) -> Attempts {

@@ -1,3 +1,4 @@
+mod held_orders;
 mod prune;
 mod search;
 mod tidy;

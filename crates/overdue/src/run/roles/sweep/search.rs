@@ -12,6 +12,7 @@ use store::{Mode, WatchLog};
 use watch::Follower;
 use worker::WorkerMetrics;
 
+use super::held_orders;
 use crate::order_location::OrderLocation;
 
 /// Time between two attempts to read the mode. Errors are not logged, because the sweep reports them itself.
@@ -50,11 +51,18 @@ pub(super) async fn run(
         }
         _ => None,
     };
+    let holds_remote_orders = mode == Mode::Closing && orders.registered().is_remote();
+    let held = holds_remote_orders.then(|| Box::pin(held_orders::report(&client, is_leader.clone())));
     let follower = Follower::new(orders.reader(&client), search.is_some(), is_leader);
     let search = search.map(|search| match period.as_ref().filter(|_| mode == Mode::Watching) {
         Some(period) => search.watching(WatchLog::new(client.clone()), period.first_deadline()).run(),
         None => search.run(),
     });
     let following = period.map(|period| Box::pin(follower.run(period)));
-    tokio::join!(OptionFuture::from(search), OptionFuture::from(following), OptionFuture::from(upcoming));
+    tokio::join!(
+        OptionFuture::from(search),
+        OptionFuture::from(following),
+        OptionFuture::from(upcoming),
+        OptionFuture::from(held)
+    );
 }

@@ -4,7 +4,10 @@
 
 mod begun_closes;
 mod remote_order;
+mod reused_ids;
+mod shop_clock;
 mod shop_search;
+mod sightings;
 mod upsert_columns;
 
 use std::collections::{HashMap, HashSet};
@@ -16,8 +19,11 @@ use trace::TraceParent;
 
 pub use self::begun_closes::{Attempt, BegunClose, BegunCloses};
 pub use self::remote_order::{RemoteOrder, RemotePayment};
+pub use self::reused_ids::{CopiedOrder, ReusedIds};
+pub use self::shop_clock::ShopClock;
 pub(crate) use self::shop_search::pending_orders;
 pub use self::shop_search::{PendingOrder, SearchState, ShopOutage, ShopSearch};
+pub use self::sightings::{Sighting, SightingContext, Sightings};
 use self::upsert_columns::{ORDERS_MAX, UPSERT, UpsertColumns};
 use super::PostgresStore;
 use super::locks::FirstStatement;
@@ -46,12 +52,13 @@ impl RemoteOrderTable {
         &self.store
     }
 
-    /// Returns these orders without the held ones, which were long overdue when a watch ended and wait for an operator.
+    /// Returns these orders without the held ones, which wait for `overdue order close-old`.
     pub async fn without_held(&self, mut ids: Vec<OrderId>) -> Result<Vec<OrderId>, StoreError> {
         let find =
             "select o.id from order_book b join orders o on o.id = any($1) and o.payment_deadline < b.held_before
                     where b.is_only and o.status = 'pending' and not exists (
-                        select from order_log l where l.order_id = o.id and l.at >= b.switched_at)";
+                        select from order_log l
+                        where l.order_id = o.id and l.at >= coalesce(b.switched_at, '-infinity'))";
         let texts: Vec<&str> = ids.iter().map(OrderId::as_str).collect();
         let rows = self.store.client.query(find, &[&texts]).await?;
         let held: HashSet<&str> = rows.iter().map(|row| row.try_get(0)).collect::<Result<_, _>>()?;
@@ -239,6 +246,12 @@ impl RemoteOrderTable {
     #[must_use]
     pub fn begun_closes(&self) -> BegunCloses {
         BegunCloses::new(self.store.client.clone())
+    }
+
+    /// Returns the queries for IDs that the shop uses again.
+    #[must_use]
+    pub fn reused_ids(&self) -> ReusedIds {
+        ReusedIds::new(self.store.clone())
     }
 
     async fn execute(&self, statement: &str, columns: Arguments<'_>) -> Result<(), StoreError> {

@@ -104,10 +104,11 @@ impl ShopSearch {
         Ok(recorded.await?)
     }
 
-    /// Records how many orders wait for a decision of the operator.
-    pub async fn record_old(&self, count: i64) -> Result<(), StoreError> {
-        let set = "update order_book set old_orders = $1 where old_orders is distinct from $1";
-        Ok(self.client.execute(set, &[&count]).await.map(drop)?)
+    /// Records how many orders wait for a decision of the operator, and whether a wrong time zone could explain one.
+    pub async fn record_old(&self, count: i64, has_recent: bool) -> Result<(), StoreError> {
+        let set = "update order_book set old_orders = $1, has_recent_old_orders = $2
+                   where (old_orders, has_recent_old_orders) is distinct from ($1, $2)";
+        Ok(self.client.execute(set, &[&count, &has_recent]).await.map(drop)?)
     }
 
     /// Returns status and deadline of those of these orders that Overdue knows.

@@ -45,6 +45,9 @@ ended as (
           case when request.deadline is null then o.payment_deadline between
                   coalesce((select held_before from order_book where is_only and switched_at is not null), '-infinity')
                   and (select now from clock)
+                  -- Behind a view, an order that is due before its creation must be loaded, so that it is parked.
+                  and ((select relkind in ('r', 'p') from pg_class where oid = 'orders'::regclass)
+                       or (o.payment_deadline < o.created_at - interval '5 minutes') is not true)
               else greatest(least(o.payment_deadline, '9000-01-01Z'), '2000-01-01Z') = request.deadline end
           and not exists (
               select from payments p

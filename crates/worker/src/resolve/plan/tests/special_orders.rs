@@ -1,6 +1,7 @@
 //! Plans for orders that are held, extended or long overdue, and for trades with a history.
 
-use store::RecordedTrade;
+use order::{PaymentState, Receipt};
+use store::{Creation, RecordedTrade};
 
 use super::*;
 use crate::fakes::cny;
@@ -14,7 +15,8 @@ fn a_held_order_stays_pending_except_that_a_message_overrides_the_hold_of_the_fi
         (Hold::Switch, OrderSource::PaymentQueue, false),
         (Hold::Switch, OrderSource::Sweep, false),
     ] {
-        let held = LoadedOrder { facts: overdue(), revision: None, hold: Some(hold), trades: Vec::new() };
+        let held =
+            LoadedOrder { creation: None, facts: overdue(), revision: None, hold: Some(hold), trades: Vec::new() };
         let plan = plan(source, &ItemReply::Done(held), 0, None);
         assert_eq!(plan.close.len(), usize::from(closes), "{hold:?} {source:?}");
     }
@@ -73,7 +75,7 @@ fn a_query_states_which_trades_its_gateway_has_reported_before() {
         ("other trade", "wechat", "842318", true, (false, true)),
     ] {
         let trades = vec![RecordedTrade { gateway: gateway.to_owned(), trade_no: trade_no.to_owned(), is_seen }];
-        let order = LoadedOrder { facts: overdue_at_gateway(), revision: None, hold: None, trades };
+        let order = LoadedOrder { creation: None, facts: overdue_at_gateway(), revision: None, hold: None, trades };
         let plan = plan(OrderSource::GatewayQueue, &ItemReply::Done(order), 0, None);
         let query = &plan.queries[0].1[0];
         assert_eq!((query.is_seen, query.is_other_seen), expected, "{case}");
@@ -94,4 +96,58 @@ fn a_missing_trade_is_queried_once_more_even_if_it_can_no_longer_be_paid() {
     let plan = plan_of(OrderSource::GatewayQueue, facts, answer);
     assert_eq!(finding(&plan), TradeFinding::NotFound);
     assert_eq!(only_recheck(&plan).0.when, RetryTime::at(now() + 15 * MINUTE));
+}
+
+/// Returns an order that was created so many minutes from now.
+fn created(minutes: i64, facts: OrderFacts) -> LoadedOrder {
+    let creation = Creation::with_converted_deadline(now() + time::Duration::minutes(minutes), facts.deadline);
+    LoadedOrder { creation: Some(creation), facts, revision: None, hold: None, trades: Vec::new() }
+}
+
+#[test]
+fn a_payment_from_before_the_order_does_not_pay_it() {
+    use OrderStatus::{Closed, Pending};
+    use PaymentState::{Open, Paid};
+
+    for (case, status, state, created_at, paid_at, is_recorded) in [
+        ("older", Pending, Open, -30, Some(-36), false),
+        ("within the drift of clocks", Pending, Open, -30, Some(-34), true),
+        ("time unknown", Pending, Open, -30, None, true),
+        ("left by a deleted order", Pending, Paid, -30, Some(-31), false),
+        ("left by a deleted order, time unknown", Pending, Paid, -30, None, false),
+        ("order from the future", Pending, Open, 480, Some(0), true),
+        ("order has ended", Closed, Open, -30, Some(-36), true),
+    ] {
+        let trade = PaymentFacts { state, created_at: now() - 60 * MINUTE, ..payment_facts() };
+        let order = created(created_at, OrderFacts { status, payments: vec![trade], ..overdue() });
+        let paid_at = paid_at.map(|minutes| now() + time::Duration::minutes(minutes));
+        let answer = answer(&order.facts, Verdict::Paid(Receipt { paid_at, ..receipt() }));
+
+        let plan = plan(OrderSource::GatewayQueue, &ItemReply::Done(order), 0, Some(answer));
+        assert_eq!((plan.pay.len(), plan.unmatched.len()), if is_recorded { (1, 0) } else { (0, 1) }, "{case}");
+    }
+}
+
+#[test]
+fn an_answer_does_not_pay_an_order_that_took_the_id_during_the_query() {
+    for (created_at, has_trade, payments) in [(-30, false, 0), (-30, true, 1), (-60, false, 1)] {
+        let queried = created(-60, overdue_at_gateway());
+        let query = trade_query(&id("1"), &queried, &payment_facts(), now());
+        let answer =
+            TradeAnswer { query, verdict: Verdict::Paid(Receipt { paid_at: None, ..receipt() }), exists: true };
+
+        let mut order = created(created_at, overdue());
+        let PaymentFacts { gateway, trade_no, .. } = payment_facts();
+        order.trades.extend(has_trade.then_some(RecordedTrade { gateway, trade_no, is_seen: false }));
+        let plan = plan(OrderSource::GatewayQueue, &ItemReply::Done(order), 0, Some(answer));
+        assert_eq!(plan.pay.len(), payments, "{created_at} {has_trade}");
+    }
+}
+
+#[test]
+fn no_trade_of_a_pending_order_is_closed_if_it_is_due_before_its_creation() {
+    for (status, queries) in [(OrderStatus::Pending, 0), (OrderStatus::Cancelled, 1)] {
+        let order = created(60, OrderFacts { status, ..overdue_at_gateway() });
+        assert_eq!(plan(OrderSource::GatewayQueue, &ItemReply::Done(order), 0, None).queries.len(), queries);
+    }
 }

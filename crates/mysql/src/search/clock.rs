@@ -1,0 +1,67 @@
+//! Queries that help to decide whether `time_zone` fits the times that the shop writes. A lag is the time by which
+//! an order appears older than it is; it is negative for an order from the future.
+
+use sqlx::mysql::MySqlConnection;
+use time::Duration;
+
+use crate::connection::ShopError;
+use crate::orders::{Columns, ShopDatabase, now};
+use crate::statement::Query;
+use crate::time_zone::TimeZone;
+
+impl ShopDatabase {
+    /// Returns true if the file states that the shop backdates orders on purpose.
+    #[must_use]
+    pub fn backdates(&self) -> bool {
+        self.file.orders.is_backdated
+    }
+
+    /// Returns a text that changes with the settings that determine an order's time of creation.
+    #[must_use]
+    pub fn clock_settings(&self) -> String {
+        let zone = self.file.time_zone.as_ref().map_or("", TimeZone::as_str);
+        format!("time_zone={zone} backdated={} created={}", self.backdates(), self.file.orders.created.text)
+    }
+
+    /// Returns the lag of the newest order, if all recent orders claim to be from the future.
+    pub async fn lag_of_future_orders(&self) -> Result<Option<Duration>, ShopError> {
+        self.read_orders(async |connection, schema| {
+            let orders = &self.file.orders;
+            let created = schema.columns.created(&orders.created);
+            let newest =
+                format!("select {created}\n from {} order by {}\n desc limit 10", orders.table.text, orders.id.text);
+            let rows = Query::new(&newest).rows(connection).await?;
+            let now = now(connection).await?;
+
+            // Time zones differ by up to 26 hours, so a wrong zone cannot explain a greater difference.
+            let ages = rows.iter().filter_map(|row| Some(now - row.at(0).instant()?));
+            let ages = ages.filter(|age| age.abs() < Duration::hours(26));
+            let are_all_future = ages.clone().all(|age| age < -Duration::minutes(10));
+
+            Ok(ages.min().filter(|_| are_all_future))
+        })
+        .await
+    }
+
+    /// Returns the `time_zone` that removes this lag, which was measured on an order up to `age_max` old.
+    pub async fn zone_for_lag(&self, lag: Duration, age_max: Duration) -> Result<Option<String>, ShopError> {
+        self.read_orders(async |connection, schema| zone_for_lag(connection, schema.columns, lag, age_max).await).await
+    }
+}
+
+/// Implements [`ShopDatabase::zone_for_lag`]. Returns `None` if no zone fits, or if the column ignores the zone.
+pub(crate) async fn zone_for_lag(
+    connection: &mut MySqlConnection,
+    columns: Columns,
+    lag: Duration,
+    age_max: Duration,
+) -> Result<Option<String>, ShopError> {
+    if !columns.has_local_times() {
+        return Ok(None);
+    }
+
+    let row = Query::new("select timestampdiff(minute, utc_timestamp(), now())").row(connection).await?;
+    let session_offset = Duration::minutes(row.at(0).integer().unwrap_or_default());
+
+    Ok(TimeZone::estimate(session_offset - lag, age_max).map(|zone| zone.as_str().to_owned()))
+}

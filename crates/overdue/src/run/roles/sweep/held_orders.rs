@@ -1,0 +1,30 @@
+//! Logs the old orders of a shop, which are only known once the sweep has listed them.
+
+use std::time::Duration;
+
+use database::Client;
+use finding::Finding;
+
+/// First and longest pause between two counts.
+const PAUSE_MIN: Duration = Duration::from_secs(1);
+const PAUSE_MAX: Duration = Duration::from_secs(30);
+
+/// Logs the number of held orders whenever it or the advice changes, while this process leads the sweep.
+pub(super) async fn report(client: &Client, is_leader: impl Fn() -> bool) {
+    let mut reported: Option<Finding> = None;
+    let mut pause = PAUSE_MIN;
+
+    loop {
+        tokio::time::sleep(pause).await;
+        pause = PAUSE_MAX.min(pause + PAUSE_MIN);
+
+        // Errors are not logged, because the sweep reports a database that fails.
+        if is_leader()
+            && let Ok(Some(held)) = store::held_orders_finding(client).await
+            && reported.as_ref() != Some(&held)
+        {
+            tracing::warn!(advice = held.advice, "{}: {}", held.object, held.problem);
+            reported = Some(held);
+        }
+    }
+}

@@ -1,0 +1,221 @@
+//! Deadlines of orders in the shop's tables. A row's time may be in another zone than the shop file states, so every
+//! row that the search or a worker reads passes through here, and is compared with the time when Overdue first saw it.
+//! `rules` has the decisions.
+
+mod rules;
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use database::Client;
+use futures_util::FutureExt as _;
+use mysql::{FoundOrders, LoadedShopOrder, OrderTimes, ShopDatabase};
+use order::{Deadline, OrderId, OrderStatus};
+use store::{ShopClock, SightingContext, Sightings, StoreError};
+use time::{Duration, OffsetDateTime};
+use trace::Throttle;
+
+pub(crate) use self::rules::Source;
+use self::rules::{Evidence, PRECISION, Sample};
+use super::errors::store_error;
+
+/// Maximum difference between the clocks of the shop's database and of this machine. Deadlines are compared with the
+/// clock of the shop's database, so a wrong one could close orders early.
+const SKEW_MAX: Duration = Duration::minutes(5);
+
+/// `Deadlines` replaces the deadlines that rows claim by safe ones, and records the evidence for them.
+pub(crate) struct Deadlines {
+    database: Arc<ShopDatabase>,
+    pub(crate) sightings: Sightings,
+    warnings: Throttle,
+}
+
+/// Deadline of one order after the comparison with its sighting.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct CheckedDeadline {
+    pub(crate) deadline: Deadline,
+    /// True if the row appeared later than it claims, so that it cannot be an old order.
+    pub(crate) is_backdated: bool,
+}
+
+/// Deadlines by order. Orders whose row is invalid are missing.
+pub(crate) type CheckedDeadlines = HashMap<OrderId, CheckedDeadline>;
+
+/// Row of the shop.
+struct Claim<'a> {
+    id: &'a OrderId,
+    times: OrderTimes,
+    /// True if a new or changed sighting is to be stored.
+    is_recorded: bool,
+}
+
+impl Deadlines {
+    pub(crate) fn new(database: Arc<ShopDatabase>, client: Client) -> Self {
+        Self { database, sightings: Sightings::new(client), warnings: Throttle::default() }
+    }
+
+    /// Returns the deadlines of orders that the search has found.
+    pub(crate) async fn of_found(&self, found: &FoundOrders, source: Source) -> Result<CheckedDeadlines, StoreError> {
+        self.check(claims(found).collect(), source, found.now).await
+    }
+
+    /// Returns the same without storing anything, for reports by users who may only read.
+    pub(crate) async fn preview(&self, found: &FoundOrders) -> Result<CheckedDeadlines, StoreError> {
+        let claims = claims(found).map(|claim| Claim { is_recorded: false, ..claim });
+        self.check(claims.collect(), Source::FirstReading, found.now).await
+    }
+
+    /// Corrects the deadlines of loaded orders. Waiting orders that close together get the latest one among them.
+    pub(crate) async fn correct(
+        &self,
+        orders: &mut HashMap<OrderId, LoadedShopOrder>,
+        now: OffsetDateTime,
+    ) -> Result<(), StoreError> {
+        let usable = orders.iter_mut().filter_map(|(id, loaded)| match loaded {
+            LoadedShopOrder::Order(order) => Some((id, order)),
+            LoadedShopOrder::Unusable(_) | LoadedShopOrder::Blocked(_) => None,
+        });
+        let orders: Vec<_> = usable.collect();
+        let claims = orders.iter().map(|(id, order)| Claim {
+            id,
+            times: order.times,
+            is_recorded: order.status == OrderStatus::Pending,
+        });
+        let checked = self.check(claims.collect(), Source::Other, now).await?;
+
+        let mut latest: HashMap<String, Deadline> = HashMap::new();
+        for (id, order) in orders.iter().filter(|(_, order)| order.status == OrderStatus::Pending) {
+            let deadline = latest.entry(order.revision.clone()).or_insert(order.deadline);
+            *deadline = checked[*id].deadline.max(*deadline);
+        }
+
+        for (id, order) in orders {
+            order.deadline = match order.status {
+                OrderStatus::Pending => latest[&order.revision],
+                _ => checked[id].deadline,
+            };
+        }
+        Ok(())
+    }
+
+    /// Fails if the newest orders are from the future. The first search must not begin then, because old orders would
+    /// count as new. `lag` is that of the newest order.
+    pub(crate) async fn reject_future_orders(&self, lag: Duration) -> Result<(), StoreError> {
+        let zone = self.database.zone_for_lag(lag, Duration::HOUR).await.map_err(store_error)?;
+        let clock = ShopClock::off_by(lag, zone);
+        self.sightings.record_clock(&clock, &self.database.clock_settings()).await?;
+
+        clock.finding().map_or(Ok(()), |finding| {
+            Err(StoreError::Misconfigured(format!("{} {}: {}", finding.object, finding.problem, finding.advice)))
+        })
+    }
+
+    async fn check(
+        &self,
+        claims: Vec<Claim<'_>>,
+        source: Source,
+        now: OffsetDateTime,
+    ) -> Result<CheckedDeadlines, StoreError> {
+        check_skew(now)?;
+        if claims.is_empty() {
+            return Ok(HashMap::new());
+        }
+
+        // The context is read first, so that every row from before its `seen_until` has a sighting.
+        let mut context = self.sightings.context(&self.database.clock_settings()).await?;
+        let ids: Vec<&OrderId> = claims.iter().map(|claim| claim.id).collect();
+        let stored = self.sightings.of(&ids, now).await?;
+
+        let (mut all, mut changed) = (Vec::new(), Vec::new());
+        for Claim { id, times, is_recorded } in claims {
+            let stored = stored.get(id).copied();
+            let evidence = Evidence::of(times, stored, source, &context, now);
+            // An inherited sighting is equal to `stored` even before it is written.
+            let is_changed = stored != Some(evidence.sighting) || evidence.sighting.seen_at == now;
+            if is_changed && is_recorded {
+                changed.push((id, evidence));
+            }
+            // A sighting that is not stored would move the deadline with every query.
+            all.push((id, evidence, is_changed && !is_recorded));
+        }
+        self.record(&changed, &mut context).await?;
+
+        let checked = all.into_iter().map(|(id, evidence, lacks_sighting)| {
+            let checked = match lacks_sighting || self.database.backdates() {
+                true => CheckedDeadline { deadline: evidence.claimed_deadline(), is_backdated: false },
+                false => {
+                    CheckedDeadline { deadline: evidence.deadline(&context), is_backdated: evidence.is_backdated() }
+                }
+            };
+            (id.clone(), checked)
+        });
+        Ok(checked.collect())
+    }
+
+    /// Stores sightings, and what they show about the shop's clock.
+    async fn record(&self, rows: &[(&OrderId, Evidence)], context: &mut SightingContext) -> Result<(), StoreError> {
+        if rows.is_empty() {
+            return Ok(());
+        }
+
+        let is_intended = |evidence: &Evidence| self.database.backdates() && evidence.is_backdated();
+        let new = rows.iter().filter(|(_, evidence)| evidence.is_new && !is_intended(evidence));
+        self.measure(new.filter_map(|(_, evidence)| evidence.sample()).collect(), &mut context.clock).await?;
+
+        let sightings: Vec<_> = rows.iter().map(|(id, evidence)| (*id, evidence.sighting)).collect();
+        self.sightings.record(&sightings).await?;
+
+        if let Some(finding) = context.clock.finding() {
+            if self.warnings.lets_through("offset").is_some() {
+                tracing::warn!(advice = %finding.advice, "{} {}", finding.object, finding.problem);
+            }
+        } else if let Some((id, _)) =
+            rows.iter().find(|(_, evidence)| evidence.is_backdated() && !is_intended(evidence))
+            && let Some(more) = self.warnings.lets_through("backdated")
+        {
+            let advice = "check `time_zone`; if the shop backdates orders on purpose, set `backdated = true` under \
+                          [orders] in the shop file";
+            tracing::warn!(order = %id, more, advice, "an order is dated before it appeared, and gets its full time to pay");
+        }
+        Ok(())
+    }
+
+    async fn measure(&self, mut samples: Vec<Sample>, clock: &mut ShopClock) -> Result<(), StoreError> {
+        let before = clock.clone();
+        // The greatest lags are added last, so that rows which fit do not push them out.
+        samples.sort_unstable();
+        for sample in samples {
+            clock.add(match sample {
+                Sample::Lag(lag) => Some(lag),
+                Sample::TooOld => None,
+            });
+        }
+        if *clock == before {
+            return Ok(());
+        }
+
+        clock.fitting_zone = match clock.offset() {
+            // The future is boxed, because every load would otherwise contain this rare query.
+            Some(lag) => self.database.zone_for_lag(lag, PRECISION).boxed().await.map_err(store_error)?,
+            None => None,
+        };
+        self.sightings.record_clock(clock, &self.database.clock_settings()).await
+    }
+}
+
+fn claims(found: &FoundOrders) -> impl Iterator<Item = Claim<'_>> {
+    let orders = found.waiting.iter();
+    orders.filter_map(|order| Some(Claim { id: &order.id, times: order.terms.as_ref()?.times, is_recorded: true }))
+}
+
+fn check_skew(shop_time: OffsetDateTime) -> Result<(), StoreError> {
+    let skew = shop_time - OffsetDateTime::now_utc();
+    if skew.abs() <= SKEW_MAX {
+        return Ok(());
+    }
+
+    let seconds = skew.whole_seconds();
+    Err(StoreError::Misconfigured(format!(
+        "the clock of the shop's database differs from this machine's by {seconds} s"
+    )))
+}

@@ -1,0 +1,154 @@
+//! Decides when an order's time to pay starts: at the time that its row claims, or when Overdue first saw it. The
+//! result is never earlier than the claim. `docs/mysql.md` has the same rules as a table.
+
+use mysql::OrderTimes;
+use order::Deadline;
+use store::{Sighting, SightingContext};
+use time::{Duration, OffsetDateTime};
+
+use crate::zone_shift::{ZONE_SPAN, ZONE_STEP, is_zone_shift};
+
+/// Time by which a row may be older than its appearance: it is stamped before the commit, by another clock.
+const TOLERANCE: Duration = Duration::seconds(30);
+
+/// Longest time between two looks at the table for which a new row measures the shop's clock.
+pub(super) const PRECISION: Duration = Duration::minutes(5);
+
+/// Greatest error that is assumed for a zone which no order has confirmed or contradicted.
+const UNCONFIRMED_ERROR_MAX: Duration = Duration::DAY;
+
+/// Query that has returned a row.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Source {
+    /// Poll by ID, which returns only new rows. The value is the time of the previous poll, if there was one.
+    NewIds(Option<OffsetDateTime>),
+    /// First reading of the table after a start. It also finds old rows that a changed `waiting` has added.
+    FirstReading,
+    /// Any other query.
+    Other,
+}
+
+/// A row's claim together with Overdue's own observation.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Evidence {
+    times: OrderTimes,
+    pub(super) sighting: Sighting,
+    /// True if this query has established when the row appeared.
+    pub(super) is_new: bool,
+}
+
+/// Result of comparing a new row's claim with its appearance.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Sample {
+    /// The row appeared at a known time, and is too old by this much.
+    Lag(Duration),
+    /// The row appeared during an interruption, and claims a time before it.
+    TooOld,
+}
+
+impl Evidence {
+    /// Combines a row that was read at `now` with its stored sighting.
+    pub(super) fn of(
+        times: OrderTimes,
+        stored: Option<Sighting>,
+        source: Source,
+        context: &SightingContext,
+        now: OffsetDateTime,
+    ) -> Self {
+        let created_at = times.created_at;
+        let is_long_overdue = context.old_before.is_some_and(|at| times.deadline.is_past(at.min(now - ZONE_SPAN)));
+        let absent_at = match source {
+            Source::NewIds(previous) => previous.or(context.seen_until),
+            Source::FirstReading if is_long_overdue => None,
+            Source::FirstReading | Source::Other => context.seen_until,
+        };
+        let fresh = Sighting { created_at, absent_at, seen_at: now, is_inherited: false };
+
+        let Some(stored) = stored.filter(|stored| !stored.is_inherited || stored.created_at == created_at) else {
+            return Self { times, sighting: fresh, is_new: true };
+        };
+
+        if stored.created_at == created_at {
+            // Another query may have seen the row just before the poll, without knowing that it is new.
+            let is_new = matches!(source, Source::NewIds(_))
+                && !stored.is_inherited
+                && !is_precise(&stored)
+                && absent_at > stored.absent_at
+                && absent_at <= Some(stored.seen_at);
+            let sighting = if is_new { Sighting { absent_at, ..stored } } else { stored };
+            return Self { times, sighting, is_new };
+        }
+
+        if !is_zone_shift(stored.created_at, created_at) {
+            return Self { times, sighting: fresh, is_new: false };
+        }
+
+        // A later time may also belong to a renewed order, unless it matches the first sighting.
+        let may_be_renewed = created_at > stored.created_at && (created_at - stored.seen_at).abs() > PRECISION;
+        let seen_at = if may_be_renewed { now } else { stored.seen_at };
+        Self { times, sighting: Sighting { created_at, seen_at, ..stored }, is_new: false }
+    }
+
+    /// Returns the deadline that the row claims.
+    pub(super) fn claimed_deadline(&self) -> Deadline {
+        self.deadline_from(self.claimed_start())
+    }
+
+    /// Returns the deadline before which the order must not close.
+    pub(super) fn deadline(&self, context: &SightingContext) -> Deadline {
+        let (claimed, seen_at) = (self.claimed_start(), self.sighting.seen_at);
+        let age = seen_at - claimed;
+        // A held order cannot close, and a later deadline would release it.
+        let is_held = context.held_before.is_some_and(|at| self.times.deadline.instant() < at);
+        // No wrong zone explains a row that is this young, or saves one that is this long overdue.
+        let is_zone_irrelevant =
+            age < ZONE_STEP - PRECISION || self.times.deadline.is_past(seen_at - UNCONFIRMED_ERROR_MAX);
+
+        let start = if self.is_backdated() {
+            seen_at
+        } else if age <= TOLERANCE || is_held {
+            claimed
+        } else if context.clock.is_behind() {
+            seen_at
+        } else if context.clock.is_confirmed() || is_zone_irrelevant || self.sighting.is_inherited {
+            claimed
+        } else {
+            seen_at.min(claimed + UNCONFIRMED_ERROR_MAX)
+        };
+
+        self.deadline_from(start.max(claimed))
+    }
+
+    /// Returns true if the row claims a time at which it was not there.
+    pub(super) fn is_backdated(&self) -> bool {
+        self.sighting.absent_at.is_some_and(|absent_at| self.claimed_start() < absent_at - TOLERANCE)
+    }
+
+    /// Returns what the row shows about the shop's clock, if anything.
+    pub(super) fn sample(&self) -> Option<Sample> {
+        let age = self.sighting.seen_at - self.claimed_start();
+
+        if !is_precise(&self.sighting) && age.abs() > TOLERANCE {
+            return self.is_backdated().then_some(Sample::TooOld);
+        }
+        let fits = !self.is_backdated() && age >= -PRECISION;
+        Some(Sample::Lag(if fits { Duration::ZERO } else { age }))
+    }
+
+    /// Returns the claimed time of creation. An ambiguous local time means its last occurrence before the sighting.
+    fn claimed_start(&self) -> OffsetDateTime {
+        let repeated_at = self.times.repeated_at.filter(|at| *at <= self.sighting.seen_at + PRECISION);
+        repeated_at.unwrap_or(self.times.created_at)
+    }
+
+    fn deadline_from(&self, start: OffsetDateTime) -> Deadline {
+        Deadline::at(self.times.deadline.instant().saturating_add(start - self.times.created_at))
+    }
+}
+
+fn is_precise(sighting: &Sighting) -> bool {
+    sighting.absent_at.is_some_and(|absent_at| sighting.seen_at - absent_at <= PRECISION)
+}
+
+#[cfg(test)]
+mod tests;

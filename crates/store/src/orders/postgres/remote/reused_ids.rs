@@ -1,0 +1,124 @@
+//! Queries for IDs that a shop gives to a new order after it has deleted the old one. `remote/src/identity.rs` decides
+//! whether that has happened.
+
+use std::collections::HashMap;
+
+use order::{Deadline, Money, OrderId, OrderStatus, PaymentState};
+use time::OffsetDateTime;
+
+use crate::orders::postgres::PostgresStore;
+use crate::sql::order_ids;
+use crate::{ItemReply, LoadedOrder, OrderStore as _, StoreError};
+
+/// Access to the copies whose order may have been replaced, and to the table `replaced_orders`.
+pub struct ReusedIds {
+    store: PostgresStore,
+}
+
+/// Facts of Overdue's copy that identify an order.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CopiedOrder {
+    /// Status of the copy.
+    pub status: OrderStatus,
+    /// Time of creation, as the shop has reported it.
+    pub created_at: OffsetDateTime,
+    /// Payment deadline.
+    pub deadline: Deadline,
+    /// Numbers of its trades at gateways.
+    pub trade_nos: Vec<String>,
+}
+
+impl ReusedIds {
+    pub(super) fn new(store: PostgresStore) -> Self {
+        Self { store }
+    }
+
+    /// Returns the copies that have another time of creation than the given one.
+    pub async fn created_at_other_times(
+        &self,
+        orders: &[(&OrderId, OffsetDateTime)],
+    ) -> Result<HashMap<OrderId, CopiedOrder>, StoreError> {
+        let mut copies = HashMap::new();
+        if orders.is_empty() {
+            return Ok(copies);
+        }
+
+        let (ids, times): (Vec<&str>, Vec<OffsetDateTime>) = orders.iter().map(|(id, at)| (id.as_str(), *at)).unzip();
+        let find = "select o.id, o.status::text, o.created_at, o.payment_deadline,
+                           array(select trade_no from payments where order_id = o.id and gateway <> 'none') as trade_nos
+                    from unnest($1::text[], $2::timestamptz[]) as reported (id, created_at)
+                    join orders o on o.id = reported.id
+                    where o.created_at <> reported.created_at";
+
+        for row in self.store.client.query(find, &[&ids, &times]).await? {
+            let status = row.try_get::<_, &str>("status")?.parse();
+            let (Ok(id), Ok(status)) = (OrderId::new(row.try_get("id")?), status) else { continue };
+            let copy = CopiedOrder {
+                status,
+                created_at: row.try_get("created_at")?,
+                deadline: Deadline::at(row.try_get("payment_deadline")?),
+                trade_nos: row.try_get("trade_nos")?,
+            };
+            copies.insert(id, copy);
+        }
+        Ok(copies)
+    }
+
+    /// Stores the changed times of creation of orders that are still the same ones.
+    pub async fn set_created(&self, orders: &[(OrderId, OffsetDateTime)]) -> Result<(), StoreError> {
+        let (ids, times): (Vec<&str>, Vec<OffsetDateTime>) = orders.iter().map(|(id, at)| (id.as_str(), *at)).unzip();
+        let set = "with locked as materialized (
+                       select o.id, reported.created_at
+                       from unnest($1::text[], $2::timestamptz[]) as reported (id, created_at)
+                       join orders o on o.id = reported.id
+                       order by o.id for no key update of o)
+                   update orders o set created_at = locked.created_at from locked where o.id = locked.id";
+
+        self.store.client.execute(set, &[&ids, &times]).await?;
+        Ok(())
+    }
+
+    /// Moves a copy and its records out of the way of a new order with this deadline. Returns the ID that the copy has
+    /// now, or `None` if another process was first.
+    pub async fn replace(
+        &self,
+        id: &OrderId,
+        copy: &CopiedOrder,
+        deadline: Deadline,
+    ) -> Result<Option<String>, StoreError> {
+        let replace = "select overdue_replace_order($1, $2, $3)";
+        Ok(self.store.client.query_value(replace, &[&id.as_str(), &copy.created_at, &deadline.instant()]).await?)
+    }
+
+    /// Returns those of these IDs under which a replaced order is kept.
+    pub async fn replaced_among(&self, ids: impl Iterator<Item = &OrderId>) -> Result<Vec<OrderId>, StoreError> {
+        let ids: Vec<&str> = ids.map(OrderId::as_str).collect();
+        if ids.is_empty() {
+            return Ok(Vec::new());
+        }
+
+        let find = "select order_id from replaced_orders where order_id = any($1)";
+        order_ids(&self.store.client.query(find, &[&ids]).await?, "order_id")
+    }
+
+    /// Loads the replaced orders among these. Their unpaid trades expect no amount, like those of any deleted order,
+    /// so that an operator decides about money that still arrives.
+    pub async fn load_replaced(
+        &self,
+        ids: impl Iterator<Item = &OrderId>,
+    ) -> Result<HashMap<OrderId, ItemReply<LoadedOrder>>, StoreError> {
+        let replaced = self.replaced_among(ids).await?;
+        if replaced.is_empty() {
+            return Ok(HashMap::new());
+        }
+
+        let mut items = self.store.load(&replaced, None).await?.items;
+        for item in items.values_mut() {
+            let ItemReply::Done(order) = item else { continue };
+            for payment in order.facts.payments.iter_mut().filter(|payment| payment.state != PaymentState::Paid) {
+                payment.amount = Money { minor: 0, currency: String::new() };
+            }
+        }
+        Ok(items)
+    }
+}

@@ -1,0 +1,70 @@
+//! Orders behind views and in a service stay open if their deadline is doubtful. `tests/shops/time_zones.rs` covers
+//! shop files.
+
+use store::Actor;
+use tests::{ShopService, World, eventually};
+use time::OffsetDateTime;
+
+use crate::own_tables::{order, world_over};
+use crate::remote_orders::with_service;
+
+const RUN: [&str; 5] = ["run", "--sweep-every", "1s", "--sweep-grace", "1s"];
+
+const PARKED: &str = "select count(*) from parked where state = 'held' and detail like '%time zones%'";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn old_orders_of_a_service_wait_for_a_decision_at_the_first_start() {
+    let (world, shop) = (World::new().await, ShopService::default());
+    let server = shop.listen().await;
+    shop.order("old", -365 * 86_400);
+    let process = world.start_command(with_service(world.command(&RUN), &server));
+    process.says("1 were overdue before Overdue first ran").await;
+    process.stop().await;
+
+    // An order that becomes due during a later outage needs no decision.
+    shop.order("new", 0);
+    let process = world.start_command(with_service(world.command(&RUN), &server));
+    eventually("the new order closes", async || shop.status("new") == "closed").await;
+    assert_eq!(shop.status("old"), "pending");
+
+    assert_eq!(world.overdue(&["order", "close-old", "--without-stock"]).await.status.code(), Some(2));
+    let output = world.overdue(&["order", "close-old"]).await;
+    assert!(String::from_utf8_lossy(&output.stdout).contains("close 1 orders"), "{output:?}");
+    eventually("the old order closes", async || shop.status("old") == "closed").await;
+    process.stop().await;
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_running_service_closes_old_orders_but_none_that_is_due_before_its_creation() {
+    let (world, shop) = (World::new().await, ShopService::default());
+    let server = shop.listen().await;
+    world.execute("insert into order_book (is_elsewhere) values (true)").await;
+    shop.order("old", -365 * 86_400);
+    shop.order("shifted", -7 * 3600);
+    shop.change("shifted", |order| order.created_at = Some(OffsetDateTime::now_utc()));
+
+    let process = world.start_command(with_service(world.command(&RUN), &server));
+    eventually("one is parked", async || world.number(PARKED).await == 1).await;
+    eventually("the other closes", async || shop.status("old") == "closed").await;
+    assert_eq!(shop.status("shifted"), "pending");
+    process.stop().await;
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_order_behind_a_view_is_parked_if_it_is_due_before_its_creation() {
+    let world = world_over("bigint").await;
+    world.execute("insert into order_book (is_elsewhere) values (false)").await;
+    let (shifted, due) = (order(&world, "1", -7 * 3600).await, order(&world, "2", -60).await);
+
+    let by = Actor::on_timeout("test");
+    let closed = world.store().close_due(&[shifted.clone(), due.clone()], &by, None).await.unwrap();
+    assert_eq!(closed.items.into_keys().collect::<Vec<_>>(), [due]);
+
+    let process = world.start(&RUN);
+    eventually("the other is parked", async || world.number(PARKED).await == 1).await;
+    assert_eq!(world.status(&shifted).await, "pending");
+    process.stop().await;
+    world.close().await;
+}

@@ -1,0 +1,94 @@
+//! A new order with the ID of an earlier one inherits no payment. `tests/shops/identity.rs` covers shop files.
+
+use gateway_sim::{Simulator, State};
+use order::OrderId;
+use serde_json::json;
+use store::{ItemReply, OrderStore as _, Refunds, Trades};
+use tests::{ShopService, World, eventually, gateways, impatient, impatient_command, simulator};
+use time::{Duration, OffsetDateTime};
+use worker::{NotificationOutcome, Notifications, SharedStore};
+
+use crate::remote_orders::{store, sweeping};
+use crate::returned_money::notify;
+
+/// Creates or replaces an order of the service, with one trade.
+fn place(shop: &ShopService, simulator: &Simulator, id: &str, trade_no: &str, age_s: i64) {
+    simulator.ledger().open(trade_no, 1999, "CNY");
+    shop.order(id, 3600 - age_s);
+    shop.change(id, |order| {
+        order.created_at = Some(OffsetDateTime::now_utc() - Duration::seconds(age_s));
+        order.payments = json!([{ "gateway": "wechat", "trade_no": trade_no }]);
+    });
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_payment_from_before_a_pending_order_waits_for_an_operator() {
+    let (world, simulator) = (World::new().await, simulator().await);
+    world.stock("tea", 1).await;
+    let order = world.order_at_gateway(&simulator, &[]).await;
+    assert!(simulator.ledger().pay(order.id.as_str()));
+    simulator.ledger().set_paid_at(order.id.as_str(), Some(OffsetDateTime::now_utc() - Duration::days(100)));
+
+    let outcome = notify(&world, &simulator, &order).await;
+    assert!(matches!(outcome, NotificationOutcome::Mismatch(..)), "{outcome:?}");
+    let process = world.start_command(impatient_command(&world, &simulator, "relay,worker"));
+    world.foreign().await.due_now(order.id.as_str().as_bytes()).await;
+    let parked = "select count(*) from parked where reason = 'payment_mismatch'";
+    eventually("the order is parked", async || world.number(parked).await > 0).await;
+    assert_eq!(world.status(&order.id).await, "pending");
+    assert_eq!(world.number("select count(*) from refunds where state = 'needs_person'").await, 1);
+
+    let accepted = world.overdue(&["order", "accept-payment", order.id.as_str(), "--reason", "imported"]).await;
+    assert_eq!(world.status(&order.id).await, "paid", "{accepted:?}");
+    assert!(simulator.ledger().refunds().is_empty());
+    process.stop().await;
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn trades_of_a_replaced_order_are_closed_or_left_to_an_operator() {
+    let (world, simulator, shop) = (World::new().await, simulator().await, ShopService::default());
+    let (gateways, orders) = (gateways(&simulator, impatient()), store(&world, &shop));
+    world.execute("insert into order_book (is_elsewhere) values (true)").await;
+    let ids = ["1", "2"].map(|id| OrderId::new(id).unwrap());
+    place(&shop, &simulator, "1", "old-unpaid", 100);
+    place(&shop, &simulator, "2", "old-paid", 100);
+    orders.load(&ids, None).await.unwrap();
+
+    place(&shop, &simulator, "1", "new-first", 0);
+    place(&shop, &simulator, "2", "new-second", 0);
+    assert!(simulator.ledger().pay("old-paid"));
+    // The notification is the first to meet the second new order.
+    let client = world.client(2, database::Purpose::Settle);
+    let (trades, refunds) = (Trades::new(client.clone()), Refunds::new(client));
+    let notifications = Notifications::new(gateways.clone(), SharedStore::new(orders.clone()), trades, refunds);
+    let (headers, body) = simulator.notification("old-paid");
+    assert!(notifications.take("wechat", &headers, &body).await.is_err());
+    orders.load(&ids, None).await.unwrap();
+
+    let sweep = sweeping(&world, &shop, &gateways);
+    let state = |trade_no| simulator.ledger().trade(trade_no).unwrap().state;
+    eventually("the unpaid trade is closed", async || state("old-unpaid") == State::Closed).await;
+    let waiting = "select count(*) from refunds join replaced_orders using (order_id) where state = 'needs_person'";
+    eventually("the payment waits for an operator", async || world.number(waiting).await == 1).await;
+    sweep.stop().await;
+
+    assert_eq!(["new-first", "new-second", "old-paid"].map(state), [State::NotPaid, State::NotPaid, State::Paid]);
+    assert_eq!([shop.status("1"), shop.status("2")], ["pending", "pending"]);
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_paid_order_without_a_known_transaction_is_not_reopened() {
+    let (world, shop) = (World::new().await, ShopService::default());
+    let (orders, ids) = (store(&world, &shop), [OrderId::new("1").unwrap()]);
+    shop.order("1", -1);
+    shop.change("1", |order| order.status = "paid".to_owned());
+    orders.load(&ids, None).await.unwrap();
+
+    shop.change("1", |order| order.status = "pending".to_owned());
+    let reply = orders.load(&ids, None).await.unwrap();
+    assert!(matches!(reply.items[&ids[0]], ItemReply::Refused(_)), "{reply:?}");
+    assert_eq!(world.status(&ids[0]).await, "paid");
+    world.close().await;
+}

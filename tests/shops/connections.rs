@@ -1,0 +1,122 @@
+//! Logins and TLS on servers as shops have them.
+
+use std::path::PathBuf;
+
+use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
+use tests::{MySqlKind, World};
+use tokio::process::Command;
+
+use crate::shop::{Shop, output_of};
+
+const USABLE: &str = "The file can be used";
+
+/// Folder with the CAs `own.pem` and `other.pem`, and a certificate for `localhost` that the first has signed.
+struct Certificates(PathBuf);
+
+impl Certificates {
+    fn create(world: &World) -> Self {
+        let files = Self(std::env::temp_dir().join(format!("overdue-tls-{}", world.vhost)));
+        std::fs::create_dir_all(&files.0).unwrap();
+        let [own, _] = ["own.pem", "other.pem"].map(|name| {
+            let mut parameters = CertificateParams::default();
+            parameters.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+            parameters.distinguished_name.push(DnType::CommonName, name);
+            let ca = CertifiedIssuer::self_signed(parameters, KeyPair::generate().unwrap()).unwrap();
+            std::fs::write(files.path(name), ca.pem()).unwrap();
+            ca
+        });
+
+        let key = KeyPair::generate().unwrap();
+        let certificate = CertificateParams::new(["localhost".to_owned()]).unwrap().signed_by(&key, &own).unwrap();
+        std::fs::write(files.path("cert.pem"), certificate.pem()).unwrap();
+        std::fs::write(files.path("key.pem"), key.serialize_pem()).unwrap();
+        files
+    }
+
+    fn path(&self, name: &str) -> String {
+        self.0.join(name).display().to_string()
+    }
+
+    fn server_options(&self) -> [String; 3] {
+        [("ca", "own.pem"), ("cert", "cert.pem"), ("key", "key.pem")]
+            .map(|(option, file)| format!("--ssl-{option}={}", self.path(file)))
+    }
+}
+
+impl Drop for Certificates {
+    fn drop(&mut self) {
+        let _ = std::fs::remove_dir_all(&self.0);
+    }
+}
+
+fn check(world: &World, shop: &Shop, url: &str) -> Command {
+    let mut command = shop.command(world, &["shop", "check", &shop.file()]);
+    command.env("OVERDUE_SHOP_DATABASE_URL", url);
+    command
+}
+
+async fn assert_prints(command: Command, expected: &[&str]) {
+    let text = output_of(command).await;
+    assert!(expected.iter().all(|part| text.contains(part)), "{expected:?} in {text}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_the_named_ca_is_trusted() {
+    let world = World::without_broker().await;
+    let files = Certificates::create(&world);
+    let shop = Shop::open_with(&world, "mall", &files.server_options().each_ref().map(String::as_str)).await;
+    shop.execute("create user u@'127.0.0.1' identified by 'secret' require x509; grant all on mall.* to u@'127.0.0.1'")
+        .await;
+
+    for (host, mode, ca, expected) in [
+        ("127.0.0.1", "verify-ca", "own.pem", USABLE),
+        ("localhost", "verify-full", "own.pem", USABLE),
+        ("127.0.0.1", "verify-full", "own.pem", "needs a host name"),
+        ("127.0.0.1", "verify-ca", "other.pem", "UnknownIssuer"),
+        ("localhost", "verify-full", "other.pem", "UnknownIssuer"),
+        ("127.0.0.1", "require", "other.pem", "UnknownIssuer"),
+    ] {
+        let [ca, cert, key] = [ca, "cert.pem", "key.pem"].map(|name| files.path(name));
+        let tls = format!("sslmode={mode}&sslrootcert={ca}&sslcert={cert}&sslkey={key}");
+        let mut command = check(&world, &shop, &format!("mysql://u:secret@{host}:{}/mall?{tls}", shop.server.port));
+        command.env("SSL_CERT_FILE", files.path("own.pem"));
+        assert_prints(command, &[expected]).await;
+    }
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_a_common_cipher_only_prefer_continues_and_warns() {
+    let world = World::without_broker().await;
+    let files = Certificates::create(&world);
+    let [ca, cert, key] = files.server_options();
+    let options = [&ca, &cert, &key, "--tls-version=TLSv1.2", "--ssl-cipher=ECDHE-ECDSA-AES128-CCM"];
+    let shop = Shop::open_with(&world, "mall", &options).await;
+
+    assert_prints(check(&world, &shop, &shop.url()), &[USABLE, "not encrypted"]).await;
+    for tls in ["sslmode=require", "useSSL=true", &format!("ssl-ca={}", files.path("own.pem"))] {
+        let command = check(&world, &shop, &format!("{}?{tls}", shop.url()));
+        assert_prints(command, &["the URL requires TLS", "ECDHE", "sslmode=disable"]).await;
+    }
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_jdbc_url_logs_in_without_tls_and_supplies_the_zone() {
+    let world = World::without_broker().await;
+    let options: &[&str] = if matches!(MySqlKind::selected(), MySqlKind::MySql(_)) { &["--tls-version="] } else { &[] };
+    let shop = Shop::open_with(&world, "mall", options).await;
+    shop.edit(&[("time_zone =", "# time_zone =")]);
+    // MySQL has not cached the login of a new user, as after a restart.
+    shop.execute("create user u@'127.0.0.1' identified by 'Mall%2024'; grant all on mall.* to u@'127.0.0.1'").await;
+    let url = |password: &str| {
+        let options = "useUnicode=true&serverTimezone=Asia/Tokyo&useSSL=false";
+        format!("jdbc:mysql://127.0.0.1:{}/mall?{options}&user=u&password={password}", shop.server.port)
+    };
+
+    assert_prints(check(&world, &shop, &url("Mall%252024")), &[USABLE, "created 2026-01-05T01:00:00Z"]).await;
+    assert_prints(world.command(&["shop", "init", &url("Mall%252024")]), &["\ntime_zone = \"Asia/Tokyo\""]).await;
+    assert_prints(check(&world, &shop, &url("Mall%2024")), &["Access denied", "%25"]).await;
+    assert_prints(check(&world, &shop, &format!("{}?sslmode=require", shop.url())), &["the URL requires TLS"]).await;
+    world.close().await;
+}
