@@ -219,3 +219,23 @@ async fn a_row_that_cannot_be_read_delays_no_other_order() {
     process.stop().await;
     world.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_row_that_cannot_be_read_releases_no_old_order() {
+    let world = World::new().await;
+    let shop = Shop::open(&world, "mall").await;
+    shop.edit(&[("\"pay_amount * 100\"", "\"cast(pay_amount * 100 as unsigned) - coalesce(use_integration, 0)\"")]);
+    let wrong = order(&mut shop.connect("mall").await).await;
+    shop.execute(&format!("update oms_order set use_integration = if(id = {wrong}, 1000, 0)")).await;
+
+    let process = shop.run(&world, &[]);
+    let read = "select count(old_orders) from order_book";
+    eventually("the table is read", async || world.number(read).await == 1).await;
+    let parked = format!("select count(*) from parked where orders = array['{wrong}']");
+    eventually("the bad row is parked", async || world.number(&parked).await == 1).await;
+    process.stop().await;
+
+    assert_eq!(shop.texts("select status from oms_order where id in (101, 104)").await, ["0", "0"]);
+    assert_eq!(world.number("select old_orders from order_book").await, 2);
+    world.close().await;
+}

@@ -49,6 +49,9 @@ pub struct OrderTerms {
     pub amount: Money,
 }
 
+/// Maximum number of IDs in a query.
+const IDS_MAX: usize = 512;
+
 /// Function that returns the beginning of a query for orders, up to `where`.
 type Select = fn(Schema<'_>) -> Query;
 

@@ -9,7 +9,7 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use super::id_gaps::{GAPS_MAX, IdGaps};
-use super::{FoundOrders, Select, found, is_fault_of_row, select_ids};
+use super::{FoundOrders, IDS_MAX, Select, found, is_fault_of_row, select_ids};
 use crate::connection::ShopError;
 use crate::file::ShopFile;
 use crate::orders::{Columns, ShopDatabase, now, padded, select_orders};
@@ -46,9 +46,6 @@ const SOUGHT: Duration = Duration::from_mins(1);
 
 /// Interval, in polls, of the thorough polls, which also seek the IDs that were skipped more than `SOUGHT_OFTEN` ago.
 const RARELY: u32 = 10;
-
-/// Maximum number of IDs in a query.
-const IDS_MAX: usize = 512;
 
 /// Time that a transaction may take between the time of creation that it writes and its commit.
 const COMMIT_MAX: time::Duration = time::Duration::seconds(5);

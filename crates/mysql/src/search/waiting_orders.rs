@@ -1,14 +1,14 @@
 //! Finds unpaid orders, which meet the shop file's condition `waiting`, for the search in the crate `remote`: in the
 //! whole table, which is read in parts by ID, or among given IDs.
 //!
-//! One bad row can fail a whole query, for example by a discount above an unsigned price. Then only the IDs are read,
-//! and loading the orders later finds that row.
+//! One bad row can fail a whole query, for example by a discount above an unsigned price. Such a row is returned with
+//! only its ID, and loading it later reports the mistake.
 
 use std::collections::HashSet;
 
 use order::OrderId;
 
-use super::{FoundOrders, Select, found, is_fault_of_row, select_ids};
+use super::{FoundOrder, FoundOrders, IDS_MAX, Select, found, is_fault_of_row, select_ids};
 use crate::connection::ShopError;
 use crate::orders::{ShopDatabase, now, select_orders};
 use crate::statement::Query;
@@ -38,7 +38,33 @@ impl ShopDatabase {
     /// Returns the waiting orders of the part of the table after `previous`, or of the first part.
     pub async fn waiting_after(&self, previous: Option<&TablePart>) -> Result<TablePart, ShopError> {
         let result = self.part_after(previous, select_orders).await;
-        if is_fault_of_row(&result) { self.part_after(previous, select_ids).await } else { result }
+        if !is_fault_of_row(&result) {
+            return result;
+        }
+
+        let part = self.part_after(previous, select_ids).await?;
+        Ok(TablePart { orders: self.with_terms(part.orders).await?, end: part.end })
+    }
+
+    /// Reads the terms of orders that were found by ID only, halving each batch that fails. The good rows need their
+    /// terms, because an old order without a deadline would not wait for the operator's decision.
+    async fn with_terms(&self, mut orders: FoundOrders) -> Result<FoundOrders, ShopError> {
+        let ids: Vec<OrderId> = orders.waiting.drain(..).map(|order| order.id).collect();
+        let mut batches: Vec<&[OrderId]> = ids.chunks(IDS_MAX).collect();
+
+        while let Some(batch) = batches.pop() {
+            let result = self.waiting_among(batch, select_orders).await;
+            if !is_fault_of_row(&result) {
+                let found = result?;
+                orders.waiting.extend(found.waiting);
+                orders.now = found.now;
+            } else if let [id] = batch {
+                orders.waiting.push(FoundOrder { id: id.clone(), terms: None });
+            } else {
+                batches.extend(batch.chunks(batch.len().div_ceil(2)));
+            }
+        }
+        Ok(orders)
     }
 
     async fn part_after(&self, previous: Option<&TablePart>, select: Select) -> Result<TablePart, ShopError> {
