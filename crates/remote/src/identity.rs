@@ -14,11 +14,11 @@ use crate::zone_shift::is_zone_shift;
 /// Relation of a reported order to the copy with its ID.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Identity {
-    /// It is the same order, or the copy has nothing that a new order could inherit.
+    /// The same order, or a copy with nothing that a new order could inherit.
     Same,
-    /// It is another order.
+    /// Another order.
     New,
-    /// It may be either, and the copy is paid.
+    /// Either of the two, with a paid copy.
     Unclear,
 }
 

@@ -2,7 +2,7 @@
 //!
 //! sqlx always adds the system's authorities, and accepts neither a custom verifier nor an open stream. So this module
 //! makes the TLS connection to the server, and sqlx connects to it through a loopback port that accepts one client.
-//! That leg uses TLS too, with a key made for this connection: the driver then logs in as it does over TLS, no packet
+//! The loopback connection uses TLS too, with a key of its own: the driver then logs in as it does over TLS, no packet
 //! needs rewriting, and no other process can use the bridge.
 
 use std::io;

@@ -175,7 +175,10 @@ impl Deadlines {
         {
             let advice = "check `time_zone`; if the shop backdates orders on purpose, set `backdated = true` under \
                           [orders] in the shop file";
-            tracing::warn!(order = %id, more, advice, "an order is dated before it appeared, and gets its full time to pay");
+            tracing::warn!(
+                order = %id, more, advice,
+                "an order is dated before it appeared, and gets its full time to pay"
+            );
         }
         Ok(())
     }

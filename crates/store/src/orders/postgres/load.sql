@@ -15,7 +15,8 @@ select wanted.id,
        greatest(least(o.payment_deadline, '9000-01-01Z'), '2000-01-01Z') as payment_deadline,
        clock_timestamp() as now,
        -- A view without a time of creation may show `now()` in its place.
-       case when o.created_at <> transaction_timestamp() then greatest(least(o.created_at, '9000-01-01Z'), '2000-01-01Z') end as created_at,
+       case when o.created_at <> transaction_timestamp()
+            then greatest(least(o.created_at, '9000-01-01Z'), '2000-01-01Z') end as created_at,
        (select relkind not in ('r', 'p') from pg_class where oid = 'orders'::regclass) as is_view,
        case when o.id is null then p.gateway::text else coalesce(p.gateway::text, $2, (
            select g.name from gateways g where g.is_default and wanted.id ~ coalesce(g.trade_nos, ''))) end as gateway,
