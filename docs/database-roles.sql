@@ -28,6 +28,8 @@ grant select on overdue_migrations to overdue_relay, overdue_worker, overdue_api
 -- Functions that statements and checks of tables call, for databases in which PUBLIC may not execute functions.
 grant execute on function overdue_event, overdue_is_id, overdue_items, overdue_order_id, overdue_refuse_copy
     to overdue_worker, overdue_mirror, overdue_webhooks, overdue_operator;
+grant execute on function overdue_decide_payment, overdue_payment_rules, overdue_payment_outcome, overdue_joint_amount, overdue_next_recheck,
+    overdue_transaction_key to overdue_worker, overdue_operator;
 
 -- Relay: publishes the outbox. It reads only the status and deadline of orders, for metrics.
 grant select, update (claimed_until, refused_type, events, data), delete on outbox to overdue_relay;
@@ -42,7 +44,7 @@ grant select (key), insert on idempotency_keys to overdue_worker;
 grant insert on outbox to overdue_worker;
 grant select, delete on unreserved_orders to overdue_worker;
 grant select, insert, update on payments to overdue_worker;
-grant select, insert, update on refunds to overdue_worker;
+grant select, insert, update on refunds, received_payments to overdue_worker;
 grant select, insert, update on gateways to overdue_worker;
 grant execute on function overdue_register_account, overdue_next_query to overdue_worker;
 grant select, insert on registered_services to overdue_worker, overdue_webhooks;
@@ -96,7 +98,8 @@ grant select on orders, order_items, inventory, order_log, idempotency_keys, out
     to overdue_operator;
 grant execute on function overdue_arm, overdue_cancel to overdue_operator;
 grant select, insert, update on parked to overdue_operator;
-grant update (state, succeeded_at, updated_at, problem, attempts, next_attempt_at, retried_at) on refunds to overdue_operator;
+grant select on received_payments to overdue_operator;
+grant update (state, succeeded_at, updated_at, problem, attempts, next_attempt_at, retried_at, resolution) on refunds to overdue_operator;
 grant select, update on gateways to overdue_operator;
 grant select, update on registered_services to overdue_operator;
 grant execute on function overdue_open_trades, overdue_unrecorded_trades, overdue_record_trades, overdue_forget_account, overdue_give_up_account,
@@ -127,7 +130,7 @@ grant overdue_operator to overdue_console;
 grant update (payment_deadline, status, paid_at, transaction_id) on orders to overdue_console;
 grant update (available, reserved) on inventory to overdue_console;
 grant insert, update on payments to overdue_console;
-grant insert on refunds to overdue_console;
+grant insert, update (recheck_at, amount_minor) on refunds to overdue_console;
 grant insert on order_log to overdue_console;
 grant update (due_at) on timers to overdue_console;
 grant insert, update on processes, process_minutes, minute_totals, probes, operator_actions, checks to overdue_console;

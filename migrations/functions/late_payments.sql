@@ -3,7 +3,7 @@
 -- Returns the orders among `ids` that accept a late payment made at their time in `paid_at`. A closed order qualifies only if its timeout
 -- closed it, at most `late_payments_within` before the payment. An order counts as closed by its timeout if the last row of its log is that
 -- close. A close by the shop's own SQL does not count: it leaves no such row, or sets `closed_at` two seconds or more after that row.
--- Neither does a close that an operator requested, which leaves the row 'to be closed at once' even if a worker then makes the close.
+-- Neither does a close that an operator requested, which the log shows even if a worker then makes the close.
 create or replace function overdue_accepts_late(ids text[], paid_at timestamptz[]) returns text[] language sql stable security definer as $$
     select array(
         select w.id
@@ -16,14 +16,14 @@ create or replace function overdue_accepts_late(ids text[], paid_at timestamptz[
               from (select * from order_log l where l.order_id = w.id and l.from_status is distinct
               from l.to_status order by l.id desc limit 1) l
               where l.to_status = 'closed' and starts_with(l.idempotency_key, 'payment-timeout:') and l.operator is null
-                -- close_orders.sql adds this text if the order had ended before, and the shop has saved an old, pending copy of its row.
-                and l.reason not like '%; it had ended before'
+                -- The key is older if the order had ended before, and the shop has saved an old, pending copy of its row.
+                and not exists (select from idempotency_keys k where k.key = l.idempotency_key and k.created_at < l.at offset 0)
                 and coalesce(o.closed_at, l.at) < l.at + interval '2 seconds'
                 and coalesce(w.paid_at, statement_timestamp())
                     <= least(o.closed_at, l.at) + coalesce((select late_payments_within from order_policy where is_only), '1 hour')))
           and not exists (
               select from order_log asked
-              where asked.order_id = w.id and starts_with(asked.reason, 'to be closed at once')
+              where asked.order_id = w.id and overdue_is_close_request(asked.idempotency_key, asked.reason)
                 and not exists (select from order_log l
                 where l.order_id = w.id and l.id > asked.id and l.from_status <> 'pending') offset 0)
         order by w.place)

@@ -21,7 +21,8 @@ begin
     select * into t
     from (values ('orders', 'id', 'id', 'coalesce(closed_at, paid_at, created_at)'), ('order_log', 'order_id', 'order_id', 'at'),
                  ('payments', 'order_id', 'order_id', 'created_at'), ('refunds', 'order_id', 'order_id', 'created_at'),
-                 ('order_options', 'order_id', 'order_id', 'created_at'), ('idempotency_keys', 'key', 'order_id', 'created_at')
+                 ('order_options', 'order_id', 'order_id', 'created_at'), ('idempotency_keys', 'key', 'order_id', 'created_at'),
+                 ('received_payments', 'order_id', 'order_id', 'received_at')
          ) as tables (name, key, order_id, at)
     where to_regclass(name) = coalesce(pg_partition_root(part), part);
     if not found or (before < clock_timestamp() - interval '23 hours') is not true then
@@ -103,6 +104,10 @@ create or replace function overdue_prunable(ids text[], before timestamptz) retu
                                               (select x.created_at from order_options x where x.order_id = w.id))) < before, false))
            and not exists (select from payments p where p.order_id = w.id and (p.state = 'open' and p.gateway <> 'none') is true offset 0)
            and not exists (select from refunds r where r.order_id = w.id and (r.succeeded_at < before) is not true offset 0)
+           and not exists (select from refunds r
+                           where r.order_id = w.id and (r.recheck_at is not null) is true
+                             and overdue_next_recheck(r.created_at) is not null offset 0)
+           and not exists (select from received_payments m where m.order_id = w.id and (m.decide_by is not null) is true offset 0)
            and not exists (select from parked k where k.orders @> array[w.id] and (k.state <> 'dropped') is true offset 0)
            and not exists (select from missing_stock m where m.order_id = w.id offset 0)
            and not exists (select from unreserved_orders u where u.order_id = w.id and u.is_due is true offset 0)
@@ -116,7 +121,7 @@ declare
     count bigint;
 begin
     deleted := '{}';
-    foreach name in array '{order_options, order_items, orders, order_log, payments, refunds}'::text[] loop
+    foreach name in array '{order_options, order_items, orders, order_log, payments, refunds, received_payments}'::text[] loop
         -- Nothing is deleted from a view, because it shows a table of the shop. If `orders` is a view, the items stay, too.
         continue when exists (
             select from pg_class where oid in (name::regclass, case name when 'order_items' then 'orders'::regclass end)
@@ -127,6 +132,7 @@ begin
             when 'orders' then 'id = any($1)'
             when 'payments' then $c$order_id = any($1) and (state = 'open' and gateway <> 'none') is not true$c$
             when 'refunds' then 'order_id = any($1) and succeeded_at is not null'
+            when 'received_payments' then 'order_id = any($1) and decide_by is null'
             else 'order_id = any($1)' end) using ids;
         get diagnostics count = row_count;
         deleted := deleted || jsonb_build_object(name, count);

@@ -36,7 +36,7 @@ begin
     -- The sweep closes the open trades in its next round.
     update payments set order_id = kept_as, ask_at = clock_timestamp() where order_id = reused_id;
     update order_trail set subject = kept_as where subject = reused_id;
-    foreach name in array '{refunds, order_items, order_options, shop_closes}'::text[] loop
+    foreach name in array '{refunds, received_payments, order_items, order_options, shop_closes}'::text[] loop
         execute format('update %I set order_id = $1 where order_id = $2', name) using kept_as, reused_id;
     end loop;
 

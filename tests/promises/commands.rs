@@ -167,7 +167,7 @@ async fn the_audit_finds_each_kind_of_wrong() {
     for check in json["checks"].as_array().unwrap() {
         assert_eq!(check["violations"], 1, "{check}");
     }
-    refused(&broken, 1, "20 rules are broken");
+    refused(&broken, 1, "21 rules are broken");
     let table = out(&world.overdue(&["audit"]).await);
     assert!(table.contains("no order is pending past its deadline") && table.contains("o-0"), "{table}");
     world.close().await;

@@ -39,7 +39,7 @@ async fn a_payment_of_another_amount_is_accepted_or_given_back_on_the_command_li
     );
     refused(&decide("accept-payment", &accepted).await, 1, "is paid already");
     let log = format!(
-        "select count(*) from order_log where order_id = '{}' and to_status = 'paid' and operator = 'ann' and reason like '%1899 CNY accepted: a coupon'",
+        "select count(*) from order_log where order_id = '{}' and to_status = 'paid' and operator = 'ann' and reason like '%18.99 CNY accepted: a coupon'",
         accepted.id
     );
     assert_eq!(world.number(&log).await, 1);
@@ -160,13 +160,17 @@ async fn what_is_left_of_a_payment_is_accepted() {
 
 /// An operator marks the order as paid instead, with the number of the payment.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_payment_with_which_its_order_is_marked_as_paid_waits_for_nobody() {
+async fn a_wrong_amount_needs_an_operator_even_if_the_shop_marks_the_order_as_paid_with_it() {
     let (world, simulator) = scene().await;
     let order = paid_otherwise(&world, &simulator).await;
     let transaction = simulator.ledger().trade(order.id.as_str()).unwrap().transaction_id.unwrap();
     world.execute("update orders set payment_deadline = now() + interval '1 hour'").await;
     let paid = world.overdue(&["order", "pay", order.id.as_str(), "--transaction-id", &transaction]).await;
     assert!(paid.status.success(), "{}", err(&paid));
+    assert_eq!(refunds(&world, &order.id, "needs_person").await, 1);
+
+    let accepted = world.overdue(&["order", "accept-payment", order.id.as_str(), "--reason", "agreed"]).await;
+    assert!(accepted.status.success(), "{}", err(&accepted));
     assert_eq!(refunds(&world, &order.id, "needs_person").await, 0);
     world.close().await;
 }

@@ -9,15 +9,19 @@ use tests::{World, eventually};
 const HOUR: Duration = Duration::from_secs(3600);
 
 /// Functions that have no search path, because they name no table or must stay inlinable.
-const PURE: [&str; 9] = [
+const PURE: [&str; 13] = [
     "overdue_caller",
+    "overdue_decide_payment",
     "overdue_find_tables",
     "overdue_is_id",
     "overdue_items",
+    "overdue_joint_amount",
     "overdue_parked_in_turn",
+    "overdue_payment_rules",
     "overdue_refuse_copy",
     "overdue_restores",
     "overdue_timer_changed",
+    "overdue_transaction_key",
     "overdue_transaction_use",
 ];
 

@@ -320,7 +320,7 @@ async fn customers_read_a_short_reason_in_their_language_and_no_number() {
 
 /// The customer pays in two tabs, at two gateways, and the shop marks the order as paid without saying by which payment.
 #[tokio::test(flavor = "multi_thread")]
-async fn of_two_payments_of_an_order_that_was_marked_without_a_number_one_goes_back() {
+async fn payments_made_after_an_order_was_marked_without_a_number_go_back() {
     let (world, simulator) = scene().await;
     let order = world.order("tea", Duration::from_secs(3600)).await;
     let mut connection = world.connection().await;
@@ -331,6 +331,9 @@ async fn of_two_payments_of_an_order_that_was_marked_without_a_number_one_goes_b
     }
     drop(connection);
     world.pay(&order.id, None).await.unwrap();
+    for trade_no in ["tab-one", "tab_two"] {
+        simulator.ledger().set_paid_at(trade_no, Some(time::OffsetDateTime::now_utc() + Duration::from_mins(1)));
+    }
     let process = start(&world, &simulator, "relay,worker", &[]).await;
     eventually("two of three are back", async || refunds(&world, &order.id, "succeeded").await == 2).await;
     process.stop().await;

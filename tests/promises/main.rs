@@ -40,6 +40,7 @@ mod own_fault;
 mod own_tables;
 mod parked;
 mod parking;
+mod payment_outcomes;
 mod payment_recipes;
 mod payments;
 mod pruning;

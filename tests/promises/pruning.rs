@@ -94,8 +94,8 @@ async fn an_order_stays_while_anything_is_left_to_do() {
         .await;
     let (before, roles) = (world.digests().await, DatabaseRoles::create(&world).await);
     let counted = prune(&world, &roles.url("operator"), &["--dry-run"]).await;
-    let rows =
-        json!({ "orders": 5, "order_log": 6, "payments": 6, "refunds": 6, "idempotency_keys": 6, "order_options": 5 });
+    let rows = json!({ "orders": 5, "order_log": 6, "payments": 6, "refunds": 6, "idempotency_keys": 6, "order_options": 5,
+            "received_payments": 0 });
     assert_eq!((&counted["rows"], world.digests().await), (&rows, before));
     assert_eq!(prune(&world, &roles.url("operator"), &[]).await["rows"], rows);
     for table in RECORDS.into_iter().chain(["orders", "order_items"]) {

@@ -219,13 +219,14 @@ pub(crate) const NOTHING_FOR_PUBLIC: &str = "revoke execute on all functions in 
     do $$ begin execute format('revoke all on database %I from public', current_database()); end $$";
 
 /// Functions that only functions with the rights of their owner call.
-const INNER_FUNCTIONS: [&str; 14] = [
+const INNER_FUNCTIONS: [&str; 15] = [
     "overdue_add_guard",
     "overdue_begin_watch",
     "overdue_caller",
     "overdue_delete_orders",
     "overdue_end_watch",
     "overdue_has_moved_stock",
+    "overdue_is_close_request",
     "overdue_knows",
     "overdue_move_trades",
     "overdue_needed",

@@ -67,7 +67,7 @@ async fn a_flash_sale_is_found_by_its_keys_whatever_the_statistics_say() {
         ),
         (
             "pay",
-            "array['bulk-1'], array['t'], array[now()], array['k'], array['wechat'], array['bulk-1'], array[1], array['CNY'], array['r'], 'test', null, array[false]",
+            "array['bulk-1'], array['t'], array[now()], array['k'], array['wechat'], array['bulk-1'], array[1], array['CNY'], array['r'], 'test', null, array[false], null, null, null",
         ),
         ("refunded_or_shared", "array['bulk-1'], array['wechat'], array['bulk-1'], array['t'], array[false]"),
     ];

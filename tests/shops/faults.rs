@@ -393,15 +393,15 @@ async fn money_goes_back_only_if_overdue_has_closed_the_order() {
     let reply = store.pay(&payments, &by(), None).await.unwrap();
     assert_eq!(*reply_of(&reply, "101"), ItemReply::Done(PaymentOutcome::Late));
     assert!(matches!(reply_of(&reply, "102"), ItemReply::Locked(why) if why.contains("not recorded")), "{reply:?}");
-    assert!(matches!(reply_of(&reply, "103"), ItemReply::Done(_)), "{reply:?}");
-    assert!(matches!(reply_of(&reply, "104"), ItemReply::Refused(why) if why.contains("correct `paid`")), "{reply:?}");
-    assert_eq!(world.number("select count(*) from refunds").await, 1);
+    assert_eq!(*reply_of(&reply, "103"), ItemReply::Done(PaymentOutcome::Paid));
+    assert_eq!(*reply_of(&reply, "104"), ItemReply::Done(PaymentOutcome::Disputed));
+    assert_eq!(world.number("select count(*) from refunds where kind = 'refund'").await, 1);
     assert_eq!(world.status(&id("103")).await, "paid");
-    // The customer has paid twice.
+    // The customer has paid twice, and the gateway reports no times.
     let again = Payment { trade_no: "second".to_owned(), ..payment("103") };
     let again = Payment { receipt: Receipt { transaction_id: "second".to_owned(), ..again.receipt.clone() }, ..again };
     let reply = store.pay(std::slice::from_ref(&again), &by(), None).await.unwrap();
-    assert_eq!(*reply_of(&reply, "103"), ItemReply::Done(PaymentOutcome::Duplicate));
+    assert_eq!(*reply_of(&reply, "103"), ItemReply::Done(PaymentOutcome::Disputed));
     let reply = store.pay(&[payment("103")], &by(), None).await.unwrap();
     assert_eq!(*reply_of(&reply, "103"), ItemReply::Done(PaymentOutcome::AlreadyRecorded));
     world.close().await;

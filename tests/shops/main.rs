@@ -14,6 +14,7 @@ mod demo;
 mod faults;
 mod identity;
 mod locks;
+mod payment_outcomes;
 mod payments;
 mod proxies;
 mod read_ahead;

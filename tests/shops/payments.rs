@@ -13,7 +13,7 @@ use signed::{Environment, RandomNonce, SystemClock};
 use store::{Actor, ItemReply, OrderStore, Payment, PaymentOutcome, RemoteOrderTable};
 use tests::{Process, SHOP_KEY, World, eventually, eventually_within, simulator, wechat_environment};
 
-use crate::shop::{NOW, Shop, id, load, reply_of};
+use crate::shop::{NOW, Shop, id, load, reply_of, wait_for_rows};
 
 /// Starts a process that queries WeChat Pay.
 pub(crate) async fn run(shop: &Shop, world: &World, simulator: &Simulator) -> Process {
@@ -22,6 +22,7 @@ pub(crate) async fn run(shop: &Shop, world: &World, simulator: &Simulator) -> Pr
     let settings: Vec<(&str, &str)> = settings.iter().map(|(name, value)| (*name, value.as_str())).collect();
     let process = shop.run(world, &settings);
     process.says("sweeping as the leader").await;
+    wait_for_rows(world, 1, "order_book where searched_to is not null").await;
     process
 }
 
@@ -43,7 +44,7 @@ async fn paid_in_silence(shop: &Shop, simulator: &Simulator, trade_no: &str) {
     assert!(simulator.ledger().pay(trade_no));
 }
 
-async fn status(shop: &Shop, trade_no: &str) -> String {
+pub(crate) async fn status(shop: &Shop, trade_no: &str) -> String {
     shop.texts(&format!("select order_status from litemall_order where order_sn = '{trade_no}'")).await.remove(0)
 }
 
@@ -168,12 +169,12 @@ async fn a_late_payment_that_the_shop_has_accepted_is_not_refunded() {
         assert!(simulator.ledger().pay(trade_no));
         payment(order, trade_no, &simulator.ledger().trade(trade_no).unwrap().transaction_id.unwrap())
     });
-    // The shop accepts one of them, before or after Overdue hears of it.
-    shop.execute("update litemall_order set order_status = 201, pay_time = now() where id = 401").await;
     let reply = store.pay(&payments, &Actor::on_timeout("test"), None).await.unwrap();
     for order in ["401", "405"] {
         assert_eq!(*reply_of(&reply, order), ItemReply::Done(PaymentOutcome::Late), "{reply:?}");
     }
+    // The shop accepts one of them before its refund is requested.
+    shop.execute("update litemall_order set order_status = 201, pay_time = now() where id = 401").await;
     let kept = store.load(&[id("401")], None).await.unwrap();
     assert!(matches!(reply_of(&kept, "401"), ItemReply::Done(order) if order.facts.status == OrderStatus::Paid));
     let process = run(&shop, &world, &simulator).await;

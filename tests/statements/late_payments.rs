@@ -36,7 +36,9 @@ async fn a_closed_order_accepts_a_late_payment_only_if_its_timeout_closed_it_rec
          delete from order_log where order_id in ('pending', 'unlogged');
          update order_log set idempotency_key = 'close:1' where order_id = 'other-key';
          update order_log set operator_type = 'user', operator = 'mei' where order_id = 'by-operator';
-         update order_log set reason = reason || '; it had ended before' where order_id = 'ended-before';
+         insert into idempotency_keys (key, order_id, outcome, created_at)
+         select idempotency_key, order_id, 'closed', at - (order_id = 'ended-before')::int * interval '1 second'
+         from order_log where order_id in ('ended-before', 'timed-out');
          update orders set closed_at = closed_at + interval '2 seconds' where id = 'closed-again'",
     )
     .await;

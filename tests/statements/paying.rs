@@ -189,7 +189,7 @@ async fn a_disputed_payment_is_refunded_once_the_gateway_confirms_the_one_that_p
          update refunds set state = 'succeeded', succeeded_at = now() where order_id = 'resolved';
          update refunds set refund_no = 'unplaced-overdue-1' where order_id = 'unplaced';
          update refunds set gateway = 'alipay', transaction_id = order_id where order_id = 'same-transaction';
-         update refunds set problem = 'it was made before the order was created' where order_id = 'older'"
+         update refunds set kind = null, problem = 'it was made before the order was created' where order_id = 'older'"
     );
     arrange(&world, &rows).await;
     for order in format!("{decided} {undecided} cancelled").split(' ') {

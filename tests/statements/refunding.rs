@@ -51,7 +51,7 @@ async fn a_payment_is_kept_if_the_shop_has_marked_its_order_as_paid_with_it_mean
         "update orders set transaction_id = id where id = 'named';
          update orders set transaction_id = 'cash' where id = 'paid-in-cash';
          update refunds set retried_at = now() where refund_no = 'retried';
-         update refunds set reason = 'the order was paid before by t-1' where refund_no = 'second';
+         update refunds set kind = null, reason = 'the order was paid before by t-1' where refund_no = 'second';
          update refunds set state = 'processing' where refund_no = 'under-way'",
     )
     .await;

@@ -1,9 +1,9 @@
-//! `set_statuses.sql` and `record_paid_then_cancelled.sql`: the statuses that a shop reports for its orders.
+//! `set_statuses.sql` and `record_payments.sql`: the statuses that a shop reports for its orders.
 
 use database::Purpose;
 use order::OrderStatus::{self, Cancelled, Closed, Paid, Pending};
 use order::{Money, Receipt};
-use store::{Actor, ItemReply, Payment, RemoteOrderTable};
+use store::{Actor, ItemReply, Payment, RemoteOrderTable, ShopRecord, ShopView};
 use tests::{World, eventually};
 
 use crate::rows::{arrange, id, orders, texts};
@@ -25,13 +25,14 @@ fn payment(order: &str) -> Payment {
     Payment { id: id(order), gateway: "wechat".into(), trade_no: order.into(), receipt, refund_no }
 }
 
-/// Records a payment for each of these orders, which had this status in the shop when the payment arrived.
-async fn record_payments(world: &World, ids: &str, status: OrderStatus) {
+/// Records a payment for each of these orders, with the shop's view of it.
+async fn record_payments(world: &World, ids: &str, status: OrderStatus, record: ShopRecord) {
     let (table, actor) = (table(world), Actor::on_timeout("worker"));
     for payment in ids.split(' ').map(payment) {
         // The table gives up on a call that a busy machine has made too slow.
         eventually(&format!("the payment of {} is recorded", payment.id), async || {
-            let reply = table.record_payments(&[(&payment, status)], &actor, None).await;
+            let reply =
+                table.record_payments(&[(&payment, ShopView { status, record: record.clone() })], &actor, None).await;
             reply.is_ok_and(|reply| matches!(reply.items.get(&payment.id), Some(ItemReply::Done(_))))
         })
         .await;
@@ -67,9 +68,10 @@ async fn a_payment_that_the_shop_has_accepted_pays_the_row_unless_it_was_announc
          insert into order_policy (pruned_before) values (now() - interval '1 hour')",
     )
     .await;
-    record_payments(&world, "marked recorded pruned closed", Pending).await;
-    let paid_now = "select order_id from order_log where to_status = 'paid'";
-    assert_eq!(texts(&world, paid_now).await, ["closed", "marked"]);
+    record_payments(&world, "marked recorded pruned closed", Paid, ShopRecord::Accepted).await;
+    let log = texts(&world, "select concat_ws(' ', order_id, from_status, to_status) from order_log").await;
+    assert_eq!(log, ["closed closed paid"]);
+    assert_eq!(texts(&world, "select order_id from outbox where event is not null").await, ["closed", "marked"]);
     assert_eq!(texts(&world, "select distinct status from orders").await, ["paid"]);
     assert_eq!(texts(&world, TIMEOUTS).await, [""; 0]);
     world.close().await;
@@ -80,22 +82,7 @@ async fn a_second_payment_leaves_the_transaction_of_the_first_on_the_row() {
     let world = World::without_broker().await;
     orders(&world, "known unknown", "paid", "-1 minute").await;
     arrange(&world, "update orders set transaction_id = 't-first' where id = 'known'").await;
-    record_payments(&world, "known unknown", Paid).await;
-    assert_eq!(texts(&world, ORDERS).await, ["known paid t-first", "unknown paid another, as the shop says"]);
-    world.close().await;
-}
-
-#[tokio::test]
-async fn a_payment_before_a_cancellation_is_logged_without_writing_a_cancelled_row_again() {
-    let world = World::without_broker().await;
-    orders(&world, "behind", "pending", "1 hour").await;
-    orders(&world, "current", "cancelled", "1 hour").await;
-    let version = "select xmin::text from orders where id = 'current'";
-    let before = texts(&world, version).await;
-    table(&world).record_paid_then_cancelled(&[&payment("behind"), &payment("current")]).await.unwrap();
-    assert_eq!(texts(&world, ORDERS).await, ["behind cancelled", "current cancelled"]);
-    let log = texts(&world, "select string_agg(to_status, ' ' order by id) from order_log group by order_id").await;
-    assert_eq!(log, ["paid cancelled"; 2]);
-    assert_eq!(texts(&world, version).await, before);
+    record_payments(&world, "known unknown", Paid, ShopRecord::Other(None)).await;
+    assert_eq!(texts(&world, ORDERS).await, ["known paid t-first", "unknown paid"]);
     world.close().await;
 }

@@ -1,7 +1,7 @@
 //! `postgres/payments`: reports of gateways about trades, and the trades that the sweep queries.
 
-use order::{Money, Receipt, ReportedPayment};
-use store::{Payment, TradeFinding, TradeNote, UnmatchedPayment};
+use order::{Money, ReportedPayment};
+use store::{Mismatch, ReceivedPayment, TradeFinding, TradeNote, UnmatchedPayment};
 use tests::World;
 
 use crate::rows::{HOUR, arrange, id, orders, texts};
@@ -14,6 +14,12 @@ fn note(order: &str, finding: TradeFinding) -> TradeNote {
 
 fn yuan(minor: i64) -> Money {
     Money { minor, currency: "CNY".into() }
+}
+
+fn partly_refunded(trade_no: &str, left_minor: i64, problem: &str) -> UnmatchedPayment {
+    let money = ReportedPayment { transaction_id: None, paid_at: None, amount: Some(yuan(left_minor)), said: vec![] };
+    let payment = ReceivedPayment { id: None, gateway: "wechat".into(), trade_no: trade_no.into(), money };
+    UnmatchedPayment { payment, mismatch: Mismatch::Refunded, problem: problem.into() }
 }
 
 #[tokio::test]
@@ -43,10 +49,9 @@ async fn a_payment_is_recorded_only_if_its_own_transaction_pays_the_order_or_is_
     let (store, mut recorded) = (world.store(), Vec::new());
     let cases = "select id from orders union select order_id from payments union select order_id from refunds";
     for order in texts(&world, cases).await {
-        let receipt = Receipt { transaction_id: order.clone(), paid_at: None, amount: yuan(1999), combined: false };
-        let (gateway, trade_no, refund_no) = ("wechat".into(), order.clone(), "overdue-0".into());
-        let payment = Payment { id: id(&order), gateway, trade_no, receipt, refund_no };
-        if store.is_payment_recorded(&payment).await.unwrap() {
+        let mut report = partly_refunded(&order, 1000, "refunded");
+        (report.payment.id, report.payment.money.transaction_id) = (Some(id(&order)), Some(order.clone()));
+        if !store.record_unmatched(&report).await.unwrap() {
             recorded.push(order);
         }
     }
@@ -164,20 +169,13 @@ async fn a_report_brings_the_next_query_of_its_trade_forward() {
 #[tokio::test]
 async fn unmatched_money_that_waits_for_an_operator_changes_only_if_more_of_it_went_back() {
     let world = World::without_broker().await;
-    let report = |trade_no: &str, left_minor, problem: &str| UnmatchedPayment {
-        id: None,
-        gateway: "wechat".into(),
-        trade_no: trade_no.into(),
-        money: ReportedPayment { transaction_id: None, paid_at: None, amount: Some(yuan(left_minor)), said: vec![] },
-        problem: problem.into(),
-        went_back: true,
-    };
-    let first = ["more", "same", "resolved"].map(|trade_no| report(trade_no, 1000, "first"));
-    world.store().record_unmatched_payments(&first).await.unwrap();
+    for trade_no in ["more", "same", "resolved"] {
+        world.store().record_unmatched(&partly_refunded(trade_no, 1000, "first")).await.unwrap();
+    }
     world.execute("update refunds set state = 'succeeded', succeeded_at = now() where trade_no = 'resolved'").await;
-    let second = [("more", 500), ("same", 1000), ("resolved", 500)];
-    let second = second.map(|(trade_no, left_minor)| report(trade_no, left_minor, "second"));
-    world.store().record_unmatched_payments(&second).await.unwrap();
+    for (trade_no, left_minor) in [("more", 500), ("same", 1000), ("resolved", 500)] {
+        world.store().record_unmatched(&partly_refunded(trade_no, left_minor, "second")).await.unwrap();
+    }
     let money = texts(&world, "select concat_ws(' ', trade_no, amount_minor, problem) from refunds").await;
     assert_eq!(money, ["more 500 second", "resolved 1000 first", "same 1000 first"]);
     world.close().await;

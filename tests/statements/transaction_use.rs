@@ -57,7 +57,7 @@ async fn a_transaction_is_refunded_or_partly_returned_only_by_its_own_refunds() 
     arrange(
         &world,
         "insert into refunds (order_id, refund_no, gateway, transaction_id, went_back, trade_no, reason, state)
-         select *, 'trade', 'late', 'needs_person' from (values
+         select *, column1, 'late', 'needs_person' from (values
              ('refunded', 'overdue-1', 'wechat', 't-1', true),
              ('refunded-at-replaced-account', 'overdue-2', 'wechat@a', 't-1', false),
              ('refunded-at-other-gateway', 'overdue-3', 'alipay', 't-1', false),
@@ -71,6 +71,10 @@ async fn a_transaction_is_refunded_or_partly_returned_only_by_its_own_refunds() 
     )
     .await;
     let uses = "select order_id from refunds, overdue_transaction_use(order_id, 'wechat', 'trade', 't-1', false)";
+    let of_joint_order =
+        "select trade_no from refunds, overdue_transaction_use('other', 'wechat', trade_no, 't-1', true)
+                          where is_refunded";
+    assert_eq!(texts(&world, of_joint_order).await, ["refunded", "refunded-at-replaced-account"]);
     assert_eq!(texts(&world, &format!("{uses} where is_refunded")).await, ["refunded", "refunded-at-replaced-account"]);
     assert_eq!(
         texts(&world, &format!("{uses} where is_partly_returned")).await,

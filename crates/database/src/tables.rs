@@ -2,7 +2,7 @@
 //! other table in their place.
 
 /// Overdue's tables. Those of [`SHOP_TABLES`] may be views over a shop's own.
-pub(crate) const TABLES: [&str; 35] = [
+pub(crate) const TABLES: [&str; 36] = [
     "api_requests",
     "checks",
     "freed_stock",
@@ -26,6 +26,7 @@ pub(crate) const TABLES: [&str; 35] = [
     "probes",
     "process_minutes",
     "processes",
+    "received_payments",
     "refunds",
     "registered_services",
     "reminders",

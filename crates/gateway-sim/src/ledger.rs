@@ -223,6 +223,13 @@ impl Ledger {
         self.entries().refunds.get(refund_no).map(|refund| refund.trade_no.clone())
     }
 
+    /// Sets the state of a refund, as when a bank returns the money after the refund had succeeded.
+    pub fn set_refund_status(&self, refund_no: &str, status: &str) {
+        if let Some(refund) = self.entries().refunds.get_mut(refund_no) {
+            status.clone_into(&mut refund.status);
+        }
+    }
+
     /// Returns the number of the trade with this payment.
     pub(crate) fn trade_with(&self, transaction_id: &str) -> Option<String> {
         let entries = self.entries();

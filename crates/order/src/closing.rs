@@ -8,7 +8,7 @@ use std::time::Duration;
 use time::OffsetDateTime;
 
 use crate::{
-    CloseOutcome, ParkReason, PaymentFacts, Prepay, Receipt, ReportedPayment, RetryReason, Trade, TradeState,
+    CloseOutcome, Money, ParkReason, PaymentFacts, Prepay, Receipt, ReportedPayment, RetryReason, Trade, TradeState,
     is_transaction_id,
 };
 
@@ -206,14 +206,15 @@ fn paid(payment: &PaymentFacts, trade: &Trade) -> Step {
         return mismatch(trade, format!("the trade was paid, but its transaction ID is invalid ({bytes} bytes)"));
     }
     if trade.refunded_minor > 0 {
-        let detail = format!("the trade was paid, and {} of it was refunded, but not by Overdue", trade.refunded_minor);
+        let refunded = Money { minor: trade.refunded_minor, currency: amount.currency.clone() }.readable();
+        let detail = format!("the trade was paid, and {refunded} of it was refunded, but not by Overdue");
         return uncredited(trade, ParkReason::RefundedAtGateway, detail);
     }
     if payment.amount.currency.is_empty() {
-        return mismatch(trade, format!("{amount} was paid for an order that was deleted"));
+        return mismatch(trade, format!("{} was paid for an order that was deleted", amount.readable()));
     }
     if *amount != payment.amount {
-        return mismatch(trade, format!("{amount} was paid instead of {}", payment.amount));
+        return mismatch(trade, format!("{} was paid instead of {}", amount.readable(), payment.amount.readable()));
     }
     Step::Conclude(Verdict::Paid(Receipt {
         transaction_id: transaction_id.clone(),

@@ -97,9 +97,9 @@ park_reasons! {
         "Check the trade at the gateway and the message's attempts, then requeue.";
     /// The payment differs from what was to be paid.
     PaymentMismatch: "payment_mismatch", CLEARED,
-        "If the payment was made through an application that is not configured, add it to OVERDUE_WECHAT_APPID of \
-         every process, then requeue. Otherwise run `overdue order accept-payment` or `overdue order \
-         return-payment`; if orders are in your own service, settle the order there.";
+        "`overdue order show` has the reason and advice; decide with `overdue order accept-payment` or `overdue order \
+         return-payment`. If the payment was made through an application that is not configured, add it to \
+         OVERDUE_WECHAT_APPID of every process, then requeue.";
     /// The trade was refunded at the gateway, but not by Overdue.
     RefundedAtGateway: "refunded_at_gateway", CLEARED,
         "If the shop keeps the remaining amount, run `overdue order accept-payment`. Otherwise cancel the order \

@@ -21,6 +21,12 @@ impl fmt::Display for Money {
 }
 
 impl Money {
+    /// Returns the amount for people to read, such as `19.99 CNY`.
+    #[must_use]
+    pub fn readable(&self) -> String {
+        self.in_main_unit(|whole| whole.to_string())
+    }
+
     /// Returns the amount in the main unit of the currency, such as `88.50 CNY`. `format` formats its whole part.
     pub fn in_main_unit(&self, format: impl Fn(i64) -> String) -> String {
         let digits = minor_digits(&self.currency);
@@ -71,7 +77,7 @@ pub struct PaymentFacts {
     pub gateway: String,
     /// Number of the trade at the gateway.
     pub trade_no: String,
-    /// Amount to be paid. An empty currency means that the order was deleted and nothing is to be paid.
+    /// Amount to be paid; for a trade of several orders, their sum. An empty currency means that the order was deleted.
     pub amount: Money,
     /// Progress of the shop in creating the trade at the gateway.
     pub prepay: Prepay,

@@ -74,6 +74,10 @@ impl Reconciler<'_> {
                 Some(Ok(LoadResult::Order(facts))) if facts.status == OrderStatus::Pending => {
                     pending.push(close_request(id, &facts));
                 }
+                // Overdue's table has the status closed only for Overdue's own closes.
+                Some(Ok(LoadResult::Order(facts))) if facts.status == OrderStatus::Closed => {
+                    status_changes.push((id.clone(), local, OrderStatus::Cancelled));
+                }
                 Some(Ok(LoadResult::Order(facts))) => status_changes.push((id.clone(), local, facts.status)),
                 verdict => drop(replies.insert(id.clone(), reply_to_load(verdict))),
             }

@@ -6,13 +6,14 @@ mod payments;
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use order::{OrderId, OrderStatus};
 use store::{
-    Actor, BegunCloses, CloseRequest, ClosedOrder, EarlyTimeout, ItemReply, LoadedOrder, OrderStore, OverduePage,
-    PageRequest, Payment, PaymentOutcome, RemoteOrder, RemoteOrderTable, Reply, ServerTime, StoreError, StoreResult,
-    TradeNote, UnmatchedPayment,
+    Actor, BegunCloses, CloseRequest, ClosedOrder, EarlyTimeout, ItemReply, LoadedOrder, Mismatch, OrderStore,
+    OverduePage, PageRequest, Payment, PaymentOutcome, ReceivedPayment, RemoteOrder, RemoteOrderTable, Reply,
+    ServerTime, StoreError, StoreResult, TradeNote, UnmatchedPayment,
 };
 use trace::TraceParent;
 
@@ -68,6 +69,26 @@ impl RemoteStore {
             loaded.insert(id, order);
         }
         Ok(loaded)
+    }
+
+    /// Returns the copy in place of an order that was deleted from the shop's tables, as long as it has trades to close.
+    /// A service may report an order as unknown by mistake, so its trades stay open.
+    async fn load_deleted(&self, items: &mut HashMap<OrderId, ItemReply<LoadedOrder>>) -> Result<(), StoreError> {
+        let unknown = items.iter().filter(|(_, reply)| **reply == ItemReply::Unknown);
+        let unknown: Vec<OrderId> = unknown.map(|(id, _)| id.clone()).collect();
+        if unknown.is_empty() || self.begun.is_none() {
+            return Ok(());
+        }
+
+        for (id, reply) in self.table.store().load(&unknown, None).await?.items {
+            let ItemReply::Done(mut order) = reply else { continue };
+            if order.facts.status != OrderStatus::Pending && order.facts.payable().next().is_some() {
+                // Without a currency, a payment counts as that of a deleted order.
+                order.facts.payments.iter_mut().for_each(|trade| trade.amount.currency.clear());
+                items.insert(id, ItemReply::Done(order));
+            }
+        }
+        Ok(())
     }
 
     /// Keeps those orders open whose close would also close an order that needs an operator.
@@ -149,6 +170,7 @@ impl OrderStore for RemoteStore {
         let unresolved = reconciler.agree(&reported, &kept).await?;
         // Orders that no longer exist at the shop must not stay open in Overdue's table.
         self.table.set_statuses(&gone, "the order has disappeared from the shop").await?;
+        self.load_deleted(&mut items).await?;
         for (id, mut loaded) in kept {
             let facts = &reported[&id];
             (loaded.facts.status, loaded.facts.deadline) = (facts.status, facts.deadline);
@@ -183,12 +205,20 @@ impl OrderStore for RemoteStore {
         Ok(())
     }
 
-    async fn record_unmatched_payments(&self, money: &[UnmatchedPayment]) -> Result<(), StoreError> {
-        self.table.store().record_unmatched_payments(money).await
+    async fn receive_payments(&self, payments: &[ReceivedPayment], wait: Duration) -> Result<(), StoreError> {
+        self.table.store().receive_payments(payments, wait).await
     }
 
-    async fn is_payment_recorded(&self, payment: &Payment) -> Result<bool, StoreError> {
-        self.is_recorded_at_shop(payment).await
+    async fn record_unmatched(&self, unmatched: &UnmatchedPayment) -> Result<bool, StoreError> {
+        // After any other error, an operator decides.
+        if matches!(unmatched.mismatch, Mismatch::Refunded | Mismatch::Invalid)
+            && let Err(error @ (StoreError::Unavailable(_) | StoreError::Misconfigured(_))) =
+                self.record_if_shop_has(&unmatched.payment).await
+        {
+            return Err(error);
+        }
+
+        self.table.store().record_unmatched(unmatched).await
     }
 
     async fn is_paid_after_close(&self, id: &OrderId) -> Result<bool, StoreError> {

@@ -52,7 +52,9 @@ pub(crate) fn reply_to<T>(verdict: &Result<Outcome, NoVerdict>) -> ItemReply<T> 
         Ok(Outcome::Locked(why)) => ItemReply::Locked(why.clone()),
         Ok(Outcome::Refused(why)) => ItemReply::Refused(format!("the shop rejected the request: {why}")),
         Ok(Outcome::Later(_)) => ItemReply::Later(LATER),
-        Ok(Outcome::Changed | Outcome::Done(_) | Outcome::Late | Outcome::Twice) => ItemReply::Changed,
+        Ok(Outcome::Changed | Outcome::Done(_) | Outcome::Late | Outcome::Twice | Outcome::Observed(_)) => {
+            ItemReply::Changed
+        }
     }
 }
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use order::{Deadline, Money, OrderId, OrderStatus};
 use store::{
-    Actor, CloseRequest, Creation, OverduePage, PageRequest, Payment, PendingOrder, RemotePayment, Revision,
+    Actor, CloseRequest, Creation, OverduePage, PageRequest, Payment, PendingOrder, RemotePayment, Revision, ShopView,
     StoreError, TradeNote,
 };
 use time::OffsetDateTime;
@@ -23,7 +23,7 @@ pub trait Shop: Send + Sync + 'static {
     async fn close(&self, closings: &[CloseRequest], by: &Actor) -> Result<Settled, StoreError>;
 
     /// Reports payments to the shop. The outcome per order shows whether the payment has paid it (`Done`), or came
-    /// after it had ended (`Late`) or had been paid (`Twice`).
+    /// after it had ended (`Late`) or had been paid (`Twice`). A shop's tables cannot reply, so their outcome is `Observed`.
     ///
     /// The orders in `revivable` also become paid if Overdue has closed them and their stock is available. A shop that
     /// cannot revive orders returns `Late` for them. After an error the result is unknown.
@@ -141,6 +141,8 @@ pub enum Outcome {
     Late,
     /// A payment came too late: another one has already paid the order.
     Twice,
+    /// The shop's tables show this about the order of a payment.
+    Observed(ShopView),
     /// Something locks the order, as the text describes. Nothing was done.
     Locked(String),
     /// The shop rejects the close or payment for good, for the reason in the text.

@@ -9,7 +9,7 @@ use time::OffsetDateTime;
 
 use crate::OrderError;
 use crate::error::{deadline_error, refusal};
-use crate::log::{log, suppress_log_trigger};
+use crate::log::{log, log_with_key, suppress_log_trigger};
 
 /// Longest time that a customer may have to pay: ten years.
 const PAYMENT_TIMEOUT_MAX: Duration = Duration::from_hours(24 * 3653);
@@ -38,7 +38,9 @@ pub async fn extend_in(
     if to.remaining(now) > PAYMENT_TIMEOUT_MAX {
         return Err(OrderError::BadTimeout);
     }
-    move_deadline(transaction, id, to, &format!("extended from {deadline} to {to}: {reason}"), operator).await?;
+    move_deadline(transaction, id, to).await?;
+    let reason = format!("extended from {deadline} to {to}: {reason}");
+    log(transaction, id, Some(OrderStatus::Pending), OrderStatus::Pending, &reason, operator).await?;
     Ok(to)
 }
 
@@ -81,16 +83,18 @@ pub async fn make_due_in(
     operator: Option<&Operator>,
 ) -> Result<(), OrderError> {
     let (deadline, now) = lock_pending(transaction, id).await?;
-    let reason = format!("to be closed at once (was due {deadline}): {reason}");
+
     // A deadline that has passed stays as it is, and only the request is logged.
-    let due = if deadline.is_past(now) {
-        log(transaction, id, Some(OrderStatus::Pending), OrderStatus::Pending, &reason, operator).await?;
-        deadline
-    } else {
-        let now = Deadline::at(now);
-        move_deadline(transaction, id, now, &reason, operator).await?;
-        now
-    };
+    let due = deadline.min(Deadline::at(now));
+    if due != deadline {
+        move_deadline(transaction, id, due).await?;
+    }
+
+    // The key keeps a late payment from reviving the order.
+    let key = format!("close-request:{id}:{}", Deadline::at(now));
+    let (reason, pending) = (format!("to be closed at once (was due {deadline}): {reason}"), OrderStatus::Pending);
+    log_with_key(transaction, id, Some(pending), pending, &reason, operator, Some(&key)).await?;
+
     arm(transaction, id, due).await?;
     Ok(())
 }
@@ -120,13 +124,7 @@ async fn lock_pending(transaction: &mut PgConnection, id: &OrderId) -> Result<(D
     }
 }
 
-async fn move_deadline(
-    transaction: &mut PgConnection,
-    id: &OrderId,
-    to: Deadline,
-    reason: &str,
-    operator: Option<&Operator>,
-) -> Result<(), OrderError> {
+async fn move_deadline(transaction: &mut PgConnection, id: &OrderId, to: Deadline) -> Result<(), OrderError> {
     suppress_log_trigger(transaction).await?;
     sqlx::query("update orders set payment_deadline = $2 where id = $1")
         .bind(id.as_str())
@@ -134,6 +132,5 @@ async fn move_deadline(
         .execute(&mut *transaction)
         .await
         .map_err(deadline_error)?;
-    let pending = OrderStatus::Pending;
-    Ok(log(transaction, id, Some(pending), pending, reason, operator).await?)
+    Ok(())
 }

@@ -130,11 +130,11 @@ pub enum OrderError {
         /// Refund numbers of the payments.
         payments: Vec<String>,
     },
-    /// The gateway did not report the transaction or the amount, or has refunded a part, so that the refund cannot be
-    /// requested.
+    /// The gateway did not report the transaction or the amount, or has refunded a part, or the payment also pays
+    /// another order, so that the refund cannot be requested.
     #[error(
-        "the gateway did not report everything about this payment of order {id}, or has refunded a part of it: \
-         refund it at the gateway, then run `overdue refunds resolve {refund_no}`"
+        "the gateway did not report everything about this payment of order {id}, or has refunded a part of it, or it \
+         also pays another order: refund it at the gateway, then run `overdue refunds resolve {refund_no}`"
     )]
     IncompletePayment {
         /// ID of the order.

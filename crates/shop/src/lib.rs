@@ -22,6 +22,7 @@ mod summary;
 mod timeline;
 mod trade;
 mod view;
+mod waiting_payment;
 
 pub use cancel::{cancel, cancel_in};
 pub use create::{NewOrder, Order, create, create_in, create_with, create_with_in};
@@ -30,7 +31,8 @@ pub use error::OrderError;
 pub use options::{OrderOptions, set_options};
 pub use pay::{pay, pay_in};
 pub use payment_decision::{
-    PaymentDecision, accept_payment, accept_payment_in, accept_rest, accept_rest_in, return_payment, return_payment_in,
+    PaymentDecision, accept_or_keep, accept_payment, accept_payment_in, accept_rest, accept_rest_in, keep_payment,
+    return_payment, return_payment_in,
 };
 pub use reopen::reopen;
 pub use requests::{Change, Claim, Request, abandon_request, claim_request, delete_old_requests, finish_request};

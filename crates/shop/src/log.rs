@@ -18,9 +18,23 @@ pub(crate) async fn log(
     reason: &str,
     operator: Option<&Operator>,
 ) -> Result<(), sqlx::Error> {
+    log_with_key(transaction, id, from, to, reason, operator, None).await
+}
+
+/// Writes a log row whose idempotency key names the type of the change.
+pub(crate) async fn log_with_key(
+    transaction: &mut PgConnection,
+    id: &OrderId,
+    from: Option<OrderStatus>,
+    to: OrderStatus,
+    reason: &str,
+    operator: Option<&Operator>,
+    key: Option<&str>,
+) -> Result<(), sqlx::Error> {
     sqlx::query(
-        "insert into order_log (order_id, from_status, to_status, reason, actor, operator_type, operator)
-         values ($1, $2, $3, $4, $5, $6, $7)",
+        "insert into order_log
+             (order_id, from_status, to_status, reason, actor, operator_type, operator, idempotency_key)
+         values ($1, $2, $3, $4, $5, $6, $7, $8)",
     )
     .bind(id.as_str())
     .bind(from.map(OrderStatus::as_str))
@@ -29,6 +43,7 @@ pub(crate) async fn log(
     .bind(ACTOR)
     .bind(operator.map(|operator| &operator.kind))
     .bind(operator.map(|operator| &operator.name))
+    .bind(key)
     .execute(transaction)
     .await?;
     Ok(())

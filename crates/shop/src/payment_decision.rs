@@ -1,11 +1,9 @@
 //! Decisions about payments that need an operator: a payment is accepted for its order, or refunded.
 //!
-//! Such a payment waits as a row of `refunds`. Its number begins with `unplaced-` if the money could not be credited to
-//! the order, or with `disputed-` if it may be a second payment, for example. A decision ends the row with the state
-//! `succeeded`, even if no money is refunded. The column `went_back` is true if the gateway has already refunded money,
-//! and `said` has the gateway's signed report.
+//! Such a payment waits as a row of `refunds` (`waiting_payment.rs`). A decision ends the row with the state `succeeded`,
+//! even if no money is refunded, and stores itself in `resolution`.
 
-use order::{Operator, OrderId, OrderStatus};
+use order::{Money, Operator, OrderId, OrderStatus};
 use outbox::{OrderPaid, announce_gateway_payment};
 use sqlx::{Connection, PgConnection};
 use time::OffsetDateTime;
@@ -14,23 +12,7 @@ use crate::OrderError;
 use crate::error::refusal;
 use crate::log::{ACTOR, log};
 use crate::stock::release;
-
-/// Payment that needs an operator, as the table `refunds` has it.
-struct WaitingPayment {
-    refund_no: String,
-    gateway: String,
-    trade_no: String,
-    transaction_id: Option<String>,
-    amount_minor: Option<i64>,
-    currency: Option<String>,
-    /// True if the gateway has refunded a part.
-    partly_refunded: bool,
-    /// True if the transaction pays several trades, according to the gateway.
-    combined: bool,
-}
-
-/// [`WaitingPayment`] as a row of a query.
-type WaitingPaymentRow = (String, String, String, Option<String>, Option<i64>, Option<String>, bool, bool);
+use crate::waiting_payment::WaitingPayment;
 
 /// Decision of an operator about a payment.
 #[derive(Debug, Clone)]
@@ -93,10 +75,9 @@ pub async fn accept_rest_in(
     if lock(transaction, id).await?.as_deref() != Some(OrderStatus::Pending.as_str()) {
         return Err(refusal(transaction, id).await);
     }
-    let payment = waiting_payment(transaction, id, decision, true).await?;
-    if rest_minor.is_some_and(|rest| rest <= 0 || payment.amount_minor.is_some_and(|paid| rest > paid)) {
-        return Err(OrderError::BadAmount);
-    }
+    let payment = WaitingPayment::find(transaction, id, decision.payment.as_deref(), true).await?;
+    payment.check_rest(rest_minor)?;
+
     let (paid_at, price_minor, price_currency): (OffsetDateTime, i64, String) = sqlx::query_as(
         "update orders set status = 'paid', paid_at = clock_timestamp(), transaction_id = $2 where id = $1
          returning paid_at, amount_minor::bigint, currency::text",
@@ -108,10 +89,10 @@ pub async fn accept_rest_in(
     .fetch_one(&mut *transaction)
     .await?;
     release(transaction, id, OrderStatus::Paid).await?;
-    record_payment(transaction, id, &payment).await?;
+    payment.record_trade(transaction, id).await?;
     let paid_minor = rest_minor.or(payment.amount_minor);
     let paid = match (paid_minor, &payment.currency) {
-        (Some(minor), Some(currency)) => format!("{minor} {currency}"),
+        (Some(minor), Some(currency)) => Money { minor, currency: currency.clone() }.readable(),
         _ => "of an amount that the gateway did not report".to_owned(),
     };
     let reason = format!("payment {paid} accepted: {}", decision.reason);
@@ -125,17 +106,58 @@ pub async fn accept_rest_in(
         actor: ACTOR,
     };
     announce_gateway_payment(transaction, &event, &payment.gateway).await?;
-    sqlx::query(
-        "update refunds
-         set state = 'succeeded', succeeded_at = clock_timestamp(), updated_at = clock_timestamp(),
-             problem = concat_ws('; ', problem, 'accepted by hand: ' || $2)
-         where refund_no = $1",
-    )
-    .bind(&payment.refund_no)
-    .bind(&decision.reason)
-    .execute(transaction)
-    .await?;
-    Ok(())
+    Ok(payment.accept(transaction, &decision.reason).await?)
+}
+
+/// As [`accept_rest`], but if the order is paid already, the shop keeps the payment.
+pub async fn accept_or_keep(
+    connection: &mut PgConnection,
+    id: &OrderId,
+    decision: &PaymentDecision,
+    rest_minor: Option<i64>,
+) -> Result<(), OrderError> {
+    let already_paid = match accept_rest(connection, id, decision, rest_minor).await {
+        Err(error @ OrderError::NotPending { status: OrderStatus::Paid, .. }) => error,
+        accepted => return accepted,
+    };
+
+    match keep_payment(connection, id, decision, rest_minor).await {
+        Err(OrderError::NoWaitingPayment(_)) => Err(already_paid),
+        kept => kept.map(drop),
+    }
+}
+
+/// Accepts a payment without changing its order here: the order has ended, or is in the shop's own database or service.
+/// If such a remote order is pending, a worker passes the payment to the shop. `rest_minor` is as for [`accept_rest`].
+/// Returns the number of the payment's row in `refunds`.
+///
+/// # Errors
+/// [`OrderError::NoWaitingPayment`], [`OrderError::SeveralWaitingPayments`] or [`OrderError::BadAmount`].
+pub async fn keep_payment(
+    connection: &mut PgConnection,
+    id: &OrderId,
+    decision: &PaymentDecision,
+    rest_minor: Option<i64>,
+) -> Result<String, OrderError> {
+    let mut transaction = connection.begin().await?;
+    let status = lock(&mut transaction, id).await?;
+    let payment = WaitingPayment::find(&mut transaction, id, decision.payment.as_deref(), true).await?;
+    payment.check_rest(rest_minor)?;
+
+    let note = decision
+        .operator
+        .as_ref()
+        .map_or_else(|| decision.reason.clone(), |by| format!("{} ({} {})", decision.reason, by.kind, by.name));
+    payment.accept(&mut transaction, &note).await?;
+
+    if status.as_deref() == Some(OrderStatus::Pending.as_str()) {
+        let request = "update refunds set recheck_at = clock_timestamp(), amount_minor = coalesce($2, amount_minor)
+                       where refund_no = $1";
+        sqlx::query(request).bind(&payment.refund_no).bind(rest_minor).execute(&mut *transaction).await?;
+    }
+
+    transaction.commit().await?;
+    Ok(payment.refund_no)
 }
 
 /// Refunds a payment. If its order is pending past its deadline, the order closes then.
@@ -159,52 +181,31 @@ pub async fn return_payment_in(
     decision: &PaymentDecision,
 ) -> Result<(), OrderError> {
     let status = lock(transaction, id).await?;
-    let payment = waiting_payment(transaction, id, decision, false).await?;
+    let payment = WaitingPayment::find(transaction, id, decision.payment.as_deref(), false).await?;
     let is_known = payment.transaction_id.is_some() && payment.amount_minor.is_some() && payment.currency.is_some();
-    if !is_known || payment.partly_refunded {
+    if !is_known || payment.went_back || payment.pays_other_order {
         return Err(OrderError::IncompletePayment { id: id.clone(), refund_no: payment.refund_no });
     }
+
     let by = decision.operator.as_ref().map_or(String::new(), |by| format!(" by {} {}", by.kind, by.name));
-    // `returned` creates the refund that a worker will request. Its number begins with `overdue-` and is derived from
-    // the payment, so that the payment cannot be refunded twice. `ended` marks the waiting row as done and keeps it, so
-    // that a repeated notification finds it and creates no new one. The last part writes the event.
-    sqlx::query(
-        "with returned as (
-             insert into refunds
-                 (refund_no, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason)
-             select case when refund_no like 'disputed-overdue-%' then substr(refund_no, length('disputed-') + 1)
-                         else 'overdue-*' || md5(order_id || ' ' || gateway || ' ' || transaction_id) end,
-                    order_id, gateway, trade_no, transaction_id, amount_minor, currency, 'returned' || $2 || ': ' || $3
-             from refunds where refund_no = $1
-             returning *
-         ),
-         ended as (
-             update refunds r
-             set state = 'succeeded', succeeded_at = clock_timestamp(), updated_at = clock_timestamp(),
-                 problem = concat_ws('; ', r.problem, 'returned by hand as ' || returned.refund_no)
-             from returned
-             where r.refund_no = $1
-         )
-         insert into outbox (order_id, due_at, traceparent, event, event_id, data)
-         select e.* from returned r,
-             overdue_event('payment.late', r.order_id, 'payment-late:' || r.refund_no, r.created_at, null,
-                 r.amount_minor, r.currency, transaction_id => r.transaction_id,
-                 gateway => split_part(r.gateway, '@', 1), refund_no => r.refund_no, reason => r.reason) e",
-    )
-    .bind(&payment.refund_no)
-    .bind(by)
-    .bind(&decision.reason)
-    .execute(&mut *transaction)
-    .await?;
+    sqlx::query(include_str!("return_payment.sql"))
+        .bind(&payment.refund_no)
+        .bind(by)
+        .bind(&decision.reason)
+        .execute(&mut *transaction)
+        .await?;
     if status.is_some() {
-        record_payment(transaction, id, &payment).await?;
+        payment.record_trade(transaction, id).await?;
     }
-    // The new timeout closes the order at once if its deadline has passed.
+
+    // New timeouts close the orders of the trade at once if their deadline has passed.
     sqlx::query(
         "insert into outbox (order_id, due_at)
-         select id, payment_deadline from orders where id = $1 and status = 'pending' and payment_deadline is not null",
+         select o.id, o.payment_deadline from payments p join orders o on o.id = (select p.order_id collate \"default\")
+         where p.trade_no = $1 and p.gateway = $2 and o.status = 'pending' and o.payment_deadline is not null",
     )
-    .bind(id.as_str())
+    .bind(&payment.trade_no)
+    .bind(&payment.gateway)
     .execute(transaction)
     .await?;
     Ok(())
@@ -222,74 +223,4 @@ async fn lock(transaction: &mut PgConnection, id: &OrderId) -> Result<Option<Str
         return Err(OrderError::DuplicateRows { relation: "orders", key: id.to_string() });
     }
     Ok(statuses.pop())
-}
-
-/// Finds and locks the waiting payment that a decision is about. A payment does not wait if the order is already paid
-/// with it, or if the gateway has refunded all of it.
-///
-/// With `accepts_rest`, a partly refunded payment is found even if an operator has resolved its row, so that the rest
-/// can still be accepted.
-async fn waiting_payment(
-    transaction: &mut PgConnection,
-    id: &OrderId,
-    decision: &PaymentDecision,
-    accepts_rest: bool,
-) -> Result<WaitingPayment, OrderError> {
-    let mut found: Vec<WaitingPaymentRow> = sqlx::query_as(
-        // The last column is true if one transaction pays several trades. Only a payment service of the shop has such
-        // transactions, and its report in `said` then contains `"combined": true`.
-        "select refund_no, gateway, trade_no, transaction_id, amount_minor, currency, went_back,
-                coalesce(encode(said, 'escape') ~ '\"combined\"\\s*:\\s*true', false)
-         from refunds
-         where order_id = $1 and (state = 'needs_person' or (went_back and $3)) and refund_no ~ '^(unplaced|disputed)-'
-           and (not went_back or amount_minor is distinct from 0)
-           and not exists (select from orders o
-                           where o.id = $1 and o.status::text = 'paid' and o.transaction_id = refunds.transaction_id)
-           and ($2 is null or $2 in (transaction_id, refund_no))
-         order by created_at, refund_no limit 10 for update",
-    )
-    .bind(id.as_str())
-    .bind(&decision.payment)
-    .bind(accepts_rest)
-    .fetch_all(transaction)
-    .await?;
-    if found.len() > 1 {
-        let payments = found.into_iter().map(|(refund_no, ..)| refund_no).collect();
-        return Err(OrderError::SeveralWaitingPayments { id: id.clone(), payments });
-    }
-    let (refund_no, gateway, trade_no, transaction_id, amount_minor, currency, partly_refunded, combined) =
-        found.pop().ok_or_else(|| OrderError::NoWaitingPayment(id.clone()))?;
-    Ok(WaitingPayment {
-        refund_no,
-        gateway,
-        trade_no,
-        transaction_id,
-        amount_minor,
-        currency,
-        partly_refunded,
-        combined,
-    })
-}
-
-/// Records the trade as paid or, without a transaction ID, as closed, so that it is not queried again.
-async fn record_payment(
-    transaction: &mut PgConnection,
-    id: &OrderId,
-    payment: &WaitingPayment,
-) -> Result<(), sqlx::Error> {
-    sqlx::query(
-        "insert into payments (order_id, gateway, trade_no, prepay, state, transaction_id, combined)
-         values ($1, $2, $3, 'created', case when $4::text is null then 'closed' else 'paid' end, $4, $5)
-         on conflict (order_id, gateway, trade_no) do update
-         set state = excluded.state, transaction_id = excluded.transaction_id, combined = excluded.combined
-         where payments.state <> 'paid'",
-    )
-    .bind(id.as_str())
-    .bind(&payment.gateway)
-    .bind(&payment.trade_no)
-    .bind(&payment.transaction_id)
-    .bind(payment.combined)
-    .execute(transaction)
-    .await
-    .map(drop)
 }

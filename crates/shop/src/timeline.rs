@@ -10,6 +10,9 @@ use crate::{LogRow, OrderError, TimelineEntry};
 /// Maximum number of timers in a timeline.
 const TIMERS_MAX: usize = 100;
 
+/// Number, gateway, reason, start, end and resolution of a row of `refunds`.
+type RefundRow = (String, String, String, OffsetDateTime, Option<OffsetDateTime>, Option<String>);
+
 /// Returns the history of an order, the oldest event first: its log, trades that a gateway did not find, refunds, and
 /// the timers with its ID as the subject. Returns [`OrderError::Unknown`] if there is neither an event nor such an
 /// order.
@@ -32,17 +35,21 @@ pub async fn timeline(connection: &mut PgConnection, id: &OrderId) -> Result<Vec
         let detail = format!("the gateway did not find the trade {trade_no}");
         entries.push(of_gateway(at, "trade not found", detail, &gateway));
     }
-    let refunds: Vec<(String, String, String, OffsetDateTime, Option<OffsetDateTime>)> = sqlx::query_as(
+    let refunds: Vec<RefundRow> = sqlx::query_as(
         // `succeeded_at` is by the gateway's clock and in whole seconds, so it may precede the request of the refund.
-        "select refund_no, gateway, reason, created_at, case when succeeded_at is not null then updated_at end
+        "select refund_no, gateway, reason, created_at, case when succeeded_at is not null then updated_at end,
+                case when resolution is not null then coalesce(problem, resolution) end
          from refunds where order_id = $1 order by created_at",
     )
     .bind(id.as_str())
     .fetch_all(&mut *connection)
     .await?;
-    for (refund_no, gateway, reason, created_at, succeeded_at) in refunds {
+    for (refund_no, gateway, reason, created_at, succeeded_at, resolution) in refunds {
         entries.push(of_gateway(created_at, "refund recorded", format!("{refund_no}: {reason}"), &gateway));
-        entries.extend(succeeded_at.map(|at| of_gateway(at, "refund succeeded", refund_no, &gateway)));
+        entries.extend(succeeded_at.map(|at| match resolution {
+            Some(how) => of_gateway(at, "entry resolved", format!("{refund_no}: {how}"), "overdue"),
+            None => of_gateway(at, "refund succeeded", refund_no, &gateway),
+        }));
     }
     let filter = TimerFilter { subject: Some(id.to_string()), ..TimerFilter::default() };
     entries.extend(outbox::timers(connection, &filter, TIMERS_MAX).await?.into_iter().map(of_timer));

@@ -68,9 +68,19 @@ impl OrderReader {
             |id: &&OrderId| matches!(results.get(*id), Some(Ok(LoadResult::Order(order))) if order.payments.is_empty());
         let without_payments: Vec<&OrderId> = ids.iter().filter(lacks_payments).collect();
         let defaults = WatchLog::new(self.client.clone()).default_gateways(&without_payments).await?;
-        let item = |id: &OrderId| match results.remove(id) {
-            Some(Ok(LoadResult::Order(order))) => (id.clone(), ItemReply::Done(loaded(id, order, &defaults))),
-            other => (id.clone(), reply_to_load(other)),
+
+        // The results include the orders that share a trade with a requested one.
+        let mut orders = HashMap::with_capacity(results.len());
+        for (id, result) in &results {
+            if let Ok(LoadResult::Order(order)) = result {
+                orders.insert(id.clone(), loaded(id, order.clone(), &defaults));
+            }
+        }
+        add_up_joint_trades(&mut orders);
+
+        let item = |id: &OrderId| match orders.remove(id) {
+            Some(order) => (id.clone(), ItemReply::Done(order)),
+            None => (id.clone(), reply_to_load(results.remove(id))),
         };
         Ok(Reply { time, items: ids.iter().map(item).collect() })
     }
@@ -145,4 +155,19 @@ fn loaded(id: &OrderId, order: ReportedOrder, defaults: &HashMap<String, String>
     trades.extend(defaults.get(id.as_str()).map(|gateway| trade(gateway.clone(), None, Prepay::Attempted, None)));
     let facts = OrderFacts { status, deadline, payments: trades };
     LoadedOrder { facts, creation, revision: Some(revision), hold: None, trades: Vec::new() }
+}
+
+/// Makes a trade of several orders expect their sum, as Overdue's copy of the orders does.
+fn add_up_joint_trades(orders: &mut HashMap<OrderId, LoadedOrder>) {
+    let key = |trade: &PaymentFacts| (trade.gateway.clone(), trade.trade_no.clone(), trade.amount.currency.clone());
+
+    let mut sums: HashMap<_, i64> = HashMap::new();
+    for trade in orders.values().flat_map(|order| &order.facts.payments) {
+        let sum = sums.entry(key(trade)).or_default();
+        *sum = sum.saturating_add(trade.amount.minor);
+    }
+
+    for trade in orders.values_mut().flat_map(|order| &mut order.facts.payments) {
+        trade.amount.minor = sums[&key(trade)];
+    }
 }

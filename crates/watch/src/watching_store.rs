@@ -5,9 +5,9 @@ use std::time::Duration;
 use async_trait::async_trait;
 use order::{OrderId, OrderStatus, Prepay};
 use store::{
-    Actor, CloseRequest, ClosedOrder, EarlyTimeout, ItemReply, LoadedOrder, Obstacle, ObstacleKind, OrderReading,
-    OrderStore, OverduePage, PageRequest, Payment, PaymentOutcome, PostgresStore, RecordedTrade, Reply, ServerTime,
-    StoreError, StoreResult, TradeNote, UnmatchedPayment, WatchLog, WatchedState,
+    Actor, CloseRequest, ClosedOrder, EarlyTimeout, ItemReply, LoadedOrder, Mismatch, Obstacle, ObstacleKind,
+    OrderReading, OrderStore, OverduePage, PageRequest, Payment, PaymentOutcome, PostgresStore, RecordedTrade, Reply,
+    ServerTime, StoreError, StoreResult, TradeNote, UnmatchedPayment, WatchLog, WatchedState,
 };
 use time::OffsetDateTime;
 use trace::TraceParent;
@@ -118,11 +118,12 @@ impl OrderStore for WatchingStore {
         self.log.record_notes(&notes.iter().map(stored).collect::<Vec<_>>(), self.time().now()).await
     }
 
-    async fn record_unmatched_payments(&self, payments: &[UnmatchedPayment]) -> Result<(), StoreError> {
-        let obstacle = |payment: &UnmatchedPayment| {
-            Some(Obstacle { id: payment.id.clone()?, kind: ObstacleKind::Order, detail: payment.problem.clone() })
-        };
-        self.record_obstacles(&payments.iter().filter_map(obstacle).collect::<Vec<_>>()).await
+    async fn record_unmatched(&self, unmatched: &UnmatchedPayment) -> Result<bool, StoreError> {
+        let id = unmatched.payment.id.clone().filter(|_| unmatched.mismatch != Mismatch::Returned);
+        let obstacle = id.map(|id| Obstacle { id, kind: ObstacleKind::Order, detail: unmatched.problem.clone() });
+
+        self.record_obstacles(obstacle.as_slice()).await?;
+        Ok(obstacle.is_some())
     }
 
     async fn record_obstacles(&self, obstacles: &[Obstacle]) -> Result<(), StoreError> {

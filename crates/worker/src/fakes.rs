@@ -313,11 +313,11 @@ impl OrderStore for FakeStore {
         Ok(())
     }
 
-    async fn record_unmatched_payments(&self, money: &[UnmatchedPayment]) -> Result<(), StoreError> {
+    async fn record_unmatched(&self, unmatched: &UnmatchedPayment) -> Result<bool, StoreError> {
         let mut state = self.state();
-        state.begin_change(money.iter().filter_map(|money| money.id.as_ref()).collect::<Vec<_>>().into_iter())?;
-        state.unmatched.extend(money.iter().cloned());
-        Ok(())
+        state.begin_change(unmatched.payment.id.iter())?;
+        state.unmatched.push(unmatched.clone());
+        Ok(true)
     }
 
     async fn ended_with_open_payments(&self, orders_max: usize) -> Result<Vec<OrderId>, StoreError> {

@@ -368,7 +368,7 @@ async fn what_is_left_of_a_payment_is_accepted_with_its_amount() {
     let form = [("refund_no", "unplaced-1"), ("note", "one item was out of stock"), ("rest_minor", "1499")];
     stage.done("payment-accept", &form).await;
     assert_eq!(world.status(&order.id).await, "paid");
-    let announced = "select count(*) from order_log where reason like 'payment 1499 CNY accepted: %'";
+    let announced = "select count(*) from order_log where reason like 'payment 14.99 CNY accepted: %'";
     assert_eq!(world.number(announced).await, 1);
     stage.end().await;
     world.close().await;

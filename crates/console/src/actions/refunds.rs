@@ -3,7 +3,7 @@
 use anyhow::{Context, Result, ensure};
 use order::OrderId;
 use shop::PaymentDecision;
-use store::{NewAction, Refunds};
+use store::{NewAction, Refunds, registered_order_location};
 
 use super::action::Action;
 use super::action_request::{ActionId, ActionRequest};
@@ -34,15 +34,20 @@ pub(super) async fn decide(request: &ActionRequest) -> Result<ActionId> {
     let (refunds, refund_no, record) = prepare(request).await;
     let decision = PaymentDecision { payment: Some(refund_no.to_owned()), reason, operator: Some(request.operator()) };
     let work = async {
-        request.console.check_orders_are_local()?;
+        let location = registered_order_location(&request.console.client()).await?;
+        let is_remote = request.console.context.shop.is_some() || location.is_some_and(|it| it.is_remote());
         let payment = refunds.get(refund_no).await?.with_context(|| format!("no payment {refund_no}"))?;
         let id = OrderId::new(&payment.order_id)?;
         let mut connection = request.console.context.pool.get().await?;
         if request.action == Action::PaymentAccept {
             // If the gateway has refunded a part of the payment, the operator enters the amount that is left.
             let rest = request.form.optional("rest_minor").map(str::parse).transpose()?;
-            shop::accept_rest(&mut connection, &id, &decision, rest).await?;
-            return Ok(format!("order {id} is paid"));
+            if !is_remote {
+                shop::accept_or_keep(&mut connection, &id, &decision, rest).await?;
+                return Ok(format!("order {id} is paid"));
+            }
+            shop::keep_payment(&mut connection, &id, &decision, rest).await?;
+            return Ok("the shop keeps the payment".to_owned());
         }
         shop::return_payment(&mut connection, &id, &decision).await?;
         Ok("the payment will be refunded".to_owned())

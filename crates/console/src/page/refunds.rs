@@ -1,11 +1,8 @@
-//! Page of the refunds, and of the payments that need an operator. Both are rows of the table `refunds`, and the prefix
-//! of `refund_no` distinguishes them. `overdue-` marks a refund. `unplaced-` marks a payment that could not be credited
-//! to an order. `disputed-` marks a payment that Overdue neither keeps nor refunds by itself, such as a possible second
-//! payment. `shared-` marks a payment whose transaction already pays another trade.
+//! Page of the refunds, and of the payments that need an operator. Both are rows of the table `refunds`.
 
 use askama::Template;
 use axum::response::Response;
-use store::{RefundRecord, Refunds, StoreError};
+use store::{RefundKind, RefundRecord, Refunds, StoreError};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
@@ -13,6 +10,7 @@ use crate::console::ConsoleState;
 use crate::format::{encode, money, plain};
 use crate::layout::{Layout, render};
 use crate::page::{ROWS, last_of_full_page};
+use crate::text::payment_advice;
 
 #[derive(Template)]
 #[template(path = "refunds.html")]
@@ -50,6 +48,10 @@ impl RefundsPage {
         }
     }
 
+    fn advice(&self, refund: &RefundRecord) -> Option<&'static str> {
+        refund.operator_reason().map(|reason| payment_advice(reason, self.l.request.language))
+    }
+
     fn amount(&self, refund: &RefundRecord) -> String {
         match (refund.amount_minor, &refund.currency) {
             (Some(minor), Some(currency)) => money(minor, currency),
@@ -65,18 +67,18 @@ impl RefundsPage {
     /// Returns true for a real refund. Other rows are payments, for which no refund was requested that could be
     /// retried.
     fn can_be_retried(&self, refund: &RefundRecord) -> bool {
-        refund.refund_no.starts_with("overdue-")
+        refund.kind == RefundKind::Refund
     }
 
-    /// Returns true if an operator may accept the payment for its order: it is unplaced, and some of its money is left.
+    /// Returns true if an operator may accept the payment: some of its money is left.
     /// `went_back` means that the gateway has refunded some or all of it, and `amount_minor` is then the rest.
     fn can_be_accepted(&self, refund: &RefundRecord) -> bool {
-        refund.refund_no.starts_with("unplaced-") && !(refund.went_back && refund.amount_minor == Some(0))
+        is_payment(refund) && !(refund.went_back && refund.amount_minor == Some(0))
     }
 
     /// Returns true if an operator may return the payment.
     fn can_be_returned(&self, refund: &RefundRecord) -> bool {
-        (refund.refund_no.starts_with("unplaced-") || refund.refund_no.starts_with("disputed-")) && !refund.went_back
+        is_payment(refund) && !refund.went_back
     }
 
     /// Returns the remaining amount of a payment that the gateway has partly refunded. The form for accepting the
@@ -84,4 +86,8 @@ impl RefundsPage {
     fn rest_minor(&self, refund: &RefundRecord) -> Option<i64> {
         refund.amount_minor.filter(|rest| refund.went_back && *rest > 0)
     }
+}
+
+fn is_payment(refund: &RefundRecord) -> bool {
+    matches!(refund.kind, RefundKind::Unmatched | RefundKind::Disputed)
 }

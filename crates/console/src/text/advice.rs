@@ -1,6 +1,8 @@
-//! Advice on parked messages, and the rules of the audit. Their English texts come from the crates that define them.
+//! Advice on parked messages and payments, and the rules of the audit. Their English texts come from the crates that
+//! define them.
 
 use order::ParkReason;
+use store::OperatorReason;
 
 use super::Language;
 
@@ -46,7 +48,7 @@ fn chinese(reason: ParkReason) -> &'static str {
         ParkReason::NotClosed => "找到阻止该行更新的触发器或策略，处理后重新投递。",
         ParkReason::PaymentUnknown => "查看支付网关上的交易和历次尝试，然后重新投递。",
         ParkReason::PaymentMismatch => {
-            "如果付款来自未配置的应用，在所有进程的 OVERDUE_WECHAT_APPID 中加入该应用，然后重新投递；否则在“退款”页接受该付款，或退还给顾客。如果订单由商城服务保存，请在商城服务中处理。"
+            "如果付款来自未配置的应用，在所有进程的 OVERDUE_WECHAT_APPID 中加入该应用，然后重新投递；否则在“退款”页接受该付款，或退还给顾客。"
         }
         ParkReason::RefundedAtGateway => "取消订单，并在“退款”页将该笔退款标记为已处理。",
         ParkReason::AccountGone => {
@@ -61,6 +63,39 @@ fn chinese(reason: ParkReason) -> &'static str {
         ParkReason::EventTooLarge => "缩短事件内容，人工通知订阅方，然后丢弃此异常消息。",
         ParkReason::WebhookExhausted => "确认端点恢复正常，然后重新投递（overdue parked requeue --endpoint NAME）。",
         ParkReason::WebhookRefused => "在端点日志中查找拒收原因，修复后重新投递，或丢弃。",
+    }
+}
+
+/// Returns what an operator should do about a payment.
+pub(crate) fn payment_advice(reason: OperatorReason, language: Language) -> &'static str {
+    if language == Language::English {
+        return reason.advice();
+    }
+
+    match reason {
+        OperatorReason::SharedTransaction => "在支付网关核实这笔交易属于哪个订单，修正另一个订单，然后标记为已处理。",
+        OperatorReason::RefundedAtGateway => "接受剩余金额；或在支付网关退还余额并取消订单，然后标记为已处理。",
+        OperatorReason::InvalidReport => "在支付网关查询这笔付款并检查商户配置，然后接受或退还。",
+        OperatorReason::WrongAmount => "请先不要发货。接受或退还这笔付款；如果订单已标记为已支付，退还前请先取消订单。",
+        OperatorReason::UnknownOrder => "如果这笔付款属于其他系统，标记为已处理；否则请退还。",
+        OperatorReason::MissedByShop => "在商城中将订单标记为已支付，并检查支付回调；或退还付款，订单随后关闭。",
+        OperatorReason::OlderThanOrder => "如果属于更早的订单或其他系统，请标记为已处理：退还会把钱退给那位顾客。",
+        OperatorReason::PaidAfterClose => {
+            "订单的库存、优惠券和积分已经退回。请重新扣减后标记为已处理，或取消订单并退款。"
+        }
+        OperatorReason::JointPayment => {
+            "如果没有订单使用这笔合并付款，请退还；否则在支付网关退还多余部分，然后标记为已处理。"
+        }
+        OperatorReason::UnclearSurplus => "查明商城记录的是哪一笔付款，然后退还另一笔。",
+        OperatorReason::BeforeStart => "如果顾客已得到补偿，标记为已处理；否则请退还这笔付款。",
+        OperatorReason::OtherPayment => "如果订单已通过其他方式支付，请退还；如果这是唯一的付款，标记为已处理。",
+        OperatorReason::CancelledByShop => {
+            "除非商城已补偿，否则请退还。如果订单其实已支付，请修正商城文件中的 paid，然后标记为已处理。"
+        }
+        OperatorReason::Undecided => "修复日志或该订单异常消息中指出的错误并重新投递，此条目随后自动结束。",
+        OperatorReason::RefundFailed => "排除问题后重试退款；或在支付网关手动退款，然后标记为已处理。",
+        OperatorReason::RefundReversed => "款项已退回商户账户。请用其他方式退给顾客，然后标记为已处理。",
+        OperatorReason::PaidAfterRefund => "请不要发货。在商城中取消订单或重新收款，核对库存，然后标记为已处理。",
     }
 }
 
@@ -89,6 +124,7 @@ pub(crate) fn check_rule<'a>(name: &str, english: &'a str, language: Language) -
         "overdue_timers" => "没有定时器在到期时间和宽限期之后仍未触发",
         "timers_on_time" => "没有定时器提前触发",
         "outbox_sent" => "发件箱中没有超时消息或事件的等待时间超过宽限期",
+        "payments_balance" => "收到的每笔付款都有去向",
         _ => english,
     }
 }

@@ -7,7 +7,7 @@ mod texts;
 pub(crate) mod curves;
 pub(crate) mod flow;
 
-pub(crate) use self::advice::{advice, check_rule};
+pub(crate) use self::advice::{advice, check_rule, payment_advice};
 pub(crate) use self::texts::{EN, Texts, ZH};
 
 /// Language of the pages.

@@ -220,6 +220,7 @@ texts! {
     history_received: "received by a worker", "worker 收到超时消息";
     history_forwarded: "forwarded by a worker", "worker 转发";
     history_queried: "gateway queried", "向支付网关查单";
+    history_blocked: "postponed", "暂缓处理";
     history_notified: "payment notification", "支付通知";
     history_refund: "refund", "退款";
     history_delivered: "webhook delivered", "Webhook 投递成功";
@@ -407,6 +408,7 @@ texts! {
     watch_sample_failed: "No close could be tried. The findings below give the reason.", "无法试关订单，原因见下方。";
     watch_switch: "Overdue orders at the switch", "切换时的逾期订单";
     watch_switch_now: "Due in the last hour, would close at once: {}. Older, would wait for your decision: {}.", "最近一小时内到期、将立即关闭：{} 个。更早到期、将等待人工决定：{} 个。";
+    watch_no_refunds: "No payment from before the switch is refunded automatically.", "切换之前的付款不会自动退款。";
     watch_switched: "Due in the hour before, closed at once: {}. Older, waited for your decision: {}.", "切换前一小时内到期、已立即关闭：{} 个。更早到期、等待人工决定：{} 个。";
     watch_own_timeout: "To turn off your own timeout: {}", "关闭商城自带超时的方法：{}";
     watch_stops: "What would stop it?", "有哪些障碍？";

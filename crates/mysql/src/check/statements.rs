@@ -31,7 +31,8 @@ impl Check<'_> {
             ("amount_minor", &orders.amount_minor),
             ("currency", &orders.currency),
         ];
-        for (key, expression) in expressions {
+        let optional = orders.paid_with.iter().map(|expression| ("paid_with", expression));
+        for (key, expression) in expressions.into_iter().chain(optional) {
             let text = format!("select ({}\n) from {}", expression.text, orders.table.text);
             if let Ok(statement) = Statement::parse(&text, expression.line) {
                 self.prepare(key, &statement).await?;

@@ -31,6 +31,7 @@ pub(super) struct OrdersTable {
     pub(super) minutes: Spanned<NumberOrText>,
     pub(super) amount_minor: Spanned<String>,
     pub(super) currency: Spanned<String>,
+    pub(super) paid_with: Option<Spanned<String>>,
     pub(super) trades: Option<Spanned<String>>,
     #[serde(default)]
     pub(super) unqueried_gateways: Vec<String>,

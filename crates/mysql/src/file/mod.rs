@@ -87,6 +87,7 @@ impl ShopFile {
             minutes: expression("minutes", &minutes)?,
             amount_minor: expression("amount_minor", &orders.amount_minor)?,
             currency: expression("currency", &currency)?,
+            paid_with: orders.paid_with.as_ref().map(|text| expression("paid_with", text)).transpose()?,
             trades: source.query("trades", orders.trades.as_ref())?,
             unqueried_gateways: orders.unqueried_gateways,
         };

@@ -20,6 +20,8 @@ pub(crate) struct Orders {
     /// Amount in the smallest unit of the currency.
     pub(crate) amount_minor: Statement,
     pub(crate) currency: Statement,
+    /// Trade number or transaction ID of the payment that the shop has recorded.
+    pub(crate) paid_with: Option<Statement>,
     /// Query for the trades at payment gateways.
     pub(crate) trades: Option<Statement>,
     /// Gateways that Overdue does not query. For their trades, only the shop's tables show whether an order is paid.

@@ -1,5 +1,5 @@
 //! Closes a batch of orders in the shop's tables, in small transactions (parts). A failed part is divided until the
-//! orders at fault stand alone. A revision is a text with all that decides a close; orders with a common trade form a
+//! orders at fault stand alone. A revision is a text with all that decides a close; orders with the same trades form a
 //! group and share it (`groups.rs`).
 
 use std::collections::{BTreeMap, HashMap, VecDeque};

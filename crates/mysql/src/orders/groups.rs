@@ -1,5 +1,6 @@
-//! Groups: orders with a common trade, as in a checkout with several sellers. They close together or not at all,
-//! because none of them can be paid once the trade is closed.
+//! Orders with a common trade, as in a checkout with several sellers. They are due together, because none of them can
+//! be paid once the trade is closed. Those with exactly the same trades form a group, which closes together or not at
+//! all. An order with a further trade closes separately, because that trade must be queried first.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -15,11 +16,19 @@ use super::shop_order::{LoadedShopOrder, ShopOrder, ShopTrade};
 pub(super) struct Group {
     /// ID, deadline and amount of each order that waits.
     orders: Vec<(String, String, i64)>,
-    /// Trades of the group, each with the ID of its order.
-    trades: Vec<(String, ShopTrade)>,
+    trades: Vec<ShopTrade>,
 }
 
 impl Group {
+    fn revision(rows: &[(&OrderId, &OrderRow)], trades: &[&ShopTrade]) -> String {
+        let waiting = rows.iter().filter(|(_, row)| row.status == OrderStatus::Pending);
+        let orders = waiting.map(|(id, row)| (id.to_string(), row.times.deadline.to_string(), row.amount.minor));
+        let group = Self { orders: orders.collect(), trades: trades.iter().copied().cloned().collect() };
+
+        // Serializing cannot fail, because a group has only texts and numbers.
+        serde_json::to_string(&group).unwrap_or_default()
+    }
+
     /// Returns the orders that wait, from the revision of one of them.
     pub(super) fn orders(revision: &str) -> Vec<OrderId> {
         let group = serde_json::from_str::<Self>(revision);
@@ -40,8 +49,8 @@ impl Index<'_> {
 }
 
 impl Snapshot {
-    /// Returns the orders, each with the revision of its group. Waiting orders get the latest deadline of the group,
-    /// and are blocked if another order of the group is paid or has an invalid row.
+    /// Returns the orders, each with the revision of its group. Waiting orders get the latest deadline among
+    /// the orders with which they share trades.
     pub(crate) fn orders(&self) -> HashMap<OrderId, LoadedShopOrder> {
         let mut index = Index { trades: HashMap::new(), orders: HashMap::new() };
         for (id, trade) in &self.trades {
@@ -51,7 +60,7 @@ impl Snapshot {
         let mut loaded = HashMap::with_capacity(self.rows.len());
         for id in self.rows.keys() {
             if !loaded.contains_key(id) {
-                loaded.extend(self.group(&connected(id, &index), &index));
+                loaded.extend(self.connected_orders(&connected(id, &index), &index));
             }
         }
         for (id, row) in &self.rows {
@@ -62,42 +71,54 @@ impl Snapshot {
         loaded
     }
 
-    /// Returns the orders of a group, except those whose row has a mistake.
-    fn group(&self, ids: &BTreeSet<&OrderId>, index: &Index<'_>) -> Vec<(OrderId, LoadedShopOrder)> {
-        let row = |id: &&OrderId| Some(((*id).clone(), self.rows.get(*id)?.as_ref().ok()?));
-        let rows: Vec<(OrderId, &OrderRow)> = ids.iter().filter_map(row).collect();
-        let waiting = || rows.iter().filter(|(_, row)| row.status == OrderStatus::Pending);
-        let obstacle = ids.iter().find_map(|id| match self.rows.get(*id) {
-            Some(Ok(row)) if row.status == OrderStatus::Paid => Some(format!("order {id}, which is paid")),
-            Some(Err(_)) => Some(format!("order {id}, whose row is invalid")),
-            _ => None,
-        });
-        let trades = ids.iter().flat_map(|id| index.trades(id).iter().map(|trade| (id.to_string(), (*trade).clone())));
-        let group = Group {
-            orders: waiting()
-                .map(|(id, row)| (id.to_string(), row.times.deadline.to_string(), row.amount.minor))
-                .collect(),
-            trades: trades.collect(),
-        };
-        // Serializing cannot fail, because a group has only texts and numbers.
-        let revision = serde_json::to_string(&group).unwrap_or_default();
-        let latest = waiting().map(|(_, row)| row.times.deadline).max();
-        let order = |(id, row): &(OrderId, &OrderRow)| {
-            let is_waiting = row.status == OrderStatus::Pending;
-            let order = match &obstacle {
-                Some(other) if is_waiting => LoadedShopOrder::Blocked(format!("it shares a trade with {other}")),
-                _ => LoadedShopOrder::Order(ShopOrder {
-                    status: row.status,
-                    deadline: latest.filter(|_| is_waiting).unwrap_or(row.times.deadline),
-                    times: row.times,
-                    amount: row.amount.clone(),
-                    trades: index.trades(id).iter().copied().cloned().collect(),
-                    revision: revision.clone(),
-                }),
-            };
-            (id.clone(), order)
-        };
-        rows.iter().map(order).collect()
+    /// Returns orders that are connected by trades, except those whose row has a mistake.
+    fn connected_orders(&self, ids: &BTreeSet<&OrderId>, index: &Index<'_>) -> Vec<(OrderId, LoadedShopOrder)> {
+        let mut groups: HashMap<&[&ShopTrade], Vec<(&OrderId, &OrderRow)>> = HashMap::new();
+        for id in ids {
+            if let Some(Ok(row)) = self.rows.get(*id) {
+                groups.entry(index.trades(id)).or_default().push((id, row));
+            }
+        }
+
+        let waiting = groups.values().flatten().filter(|(_, row)| row.status == OrderStatus::Pending);
+        let latest = waiting.map(|(_, row)| row.times.deadline).max();
+        let obstacle = ids.iter().find_map(|id| self.obstacle(id, index));
+
+        let mut orders = Vec::new();
+        for (trades, rows) in groups {
+            let revision = Group::revision(&rows, trades);
+            for (id, row) in rows {
+                let is_waiting = row.status == OrderStatus::Pending;
+                let order = match &obstacle {
+                    Some(other) if is_waiting => LoadedShopOrder::Blocked(format!("it shares a trade with {other}")),
+                    _ => LoadedShopOrder::Order(ShopOrder {
+                        status: row.status,
+                        deadline: latest.filter(|_| is_waiting).unwrap_or(row.times.deadline),
+                        times: row.times,
+                        amount: row.amount.clone(),
+                        trades: trades.iter().copied().cloned().collect(),
+                        revision: revision.clone(),
+                    }),
+                };
+                orders.push((id.clone(), order));
+            }
+        }
+        orders
+    }
+
+    /// Describes an order that keeps the orders connected with it open. A paid order does so only if no gateway is
+    /// queried about whether the common trade has paid it.
+    fn obstacle(&self, id: &OrderId, index: &Index<'_>) -> Option<String> {
+        let is_unverifiable =
+            |trade: &&ShopTrade| index.orders[*trade].len() > 1 && self.unqueried_gateways.contains(&trade.gateway);
+
+        match self.rows.get(id)? {
+            Ok(row) if row.status == OrderStatus::Paid && index.trades(id).iter().any(is_unverifiable) => {
+                Some(format!("order {id}, which is paid"))
+            }
+            Ok(_) => None,
+            Err(_) => Some(format!("order {id}, whose row is invalid")),
+        }
     }
 }
 
@@ -133,10 +154,16 @@ mod tests {
             (id(text), Ok(OrderRow { status: *status, times, amount }))
         };
         let trade = |(order, number): &(&str, &str)| {
-            (id(order), ShopTrade { gateway: "wechat".to_owned(), trade_no: (*number).to_owned() })
+            let gateway = if *number == "wallet" { "wallet" } else { "wechat" };
+            (id(order), ShopTrade { gateway: gateway.to_owned(), trade_no: (*number).to_owned() })
         };
         let rows = rows.iter().map(row).collect();
-        let snapshot = Snapshot { now: OffsetDateTime::UNIX_EPOCH, rows, trades: trades.iter().map(trade).collect() };
+        let snapshot = Snapshot {
+            now: OffsetDateTime::UNIX_EPOCH,
+            rows,
+            trades: trades.iter().map(trade).collect(),
+            unqueried_gateways: vec!["wallet".to_owned()],
+        };
         snapshot.orders()
     }
 
@@ -151,7 +178,7 @@ mod tests {
     fn orders_with_a_common_trade_are_due_together() {
         use OrderStatus::{Closed, Pending};
         let rows = [("1", Pending, 5), ("2", Pending, 9), ("3", Closed, 20), ("4", Pending, 1)];
-        let loaded = load(&rows, &[("1", "a"), ("2", "a"), ("2", "b"), ("3", "b"), ("4", "c")]);
+        let loaded = load(&rows, &[("1", "a"), ("1", "b"), ("2", "a"), ("2", "b"), ("3", "b"), ("4", "c")]);
         let (first, second, other) = (order(&loaded, "1"), order(&loaded, "2"), order(&loaded, "4"));
         assert_eq!((first.deadline, &first.revision), (second.deadline, &second.revision));
         assert_eq!(first.deadline.instant().minute(), 9, "an order that has ended does not count");
@@ -160,9 +187,21 @@ mod tests {
     }
 
     #[test]
-    fn an_order_stays_open_if_its_trade_has_paid_another() {
+    fn an_order_with_a_further_trade_is_not_closed_along_with_another() {
+        let rows = [("1", OrderStatus::Pending, 5), ("2", OrderStatus::Pending, 9)];
+        let loaded = load(&rows, &[("1", "a"), ("2", "a"), ("2", "b")]);
+
+        assert_eq!(Group::orders(&order(&loaded, "1").revision), [id("1")]);
+        assert_eq!(order(&loaded, "1").deadline, order(&loaded, "2").deadline);
+    }
+
+    #[test]
+    fn a_paid_order_blocks_another_only_if_their_common_trade_is_not_queried() {
         let rows = [("1", OrderStatus::Pending, 5), ("2", OrderStatus::Paid, 5)];
-        let loaded = load(&rows, &[("1", "a"), ("2", "a")]);
+        let queried = load(&rows, &[("1", "a"), ("2", "a"), ("2", "wallet")]);
+        assert_eq!(order(&queried, "1").status, OrderStatus::Pending);
+
+        let loaded = load(&rows, &[("1", "wallet"), ("2", "wallet")]);
         assert!(matches!(&loaded[&id("1")], LoadedShopOrder::Blocked(why) if why.contains("order 2")));
         assert_eq!(order(&loaded, "2").status, OrderStatus::Paid);
     }

@@ -17,7 +17,7 @@ use crate::statement::{ORDERS, Query, Statement};
 use crate::value::{Row, Value};
 
 /// Maximum number of orders that one statement reads.
-const LOAD_MAX: usize = 512;
+pub(super) const LOAD_MAX: usize = 512;
 
 /// Orders, and all others with which they share a trade. `read` needs several queries, so orders that are not locked
 /// may change in between.
@@ -28,6 +28,8 @@ pub(crate) struct Snapshot {
     /// Orders, or a description of the mistake in their row.
     pub(crate) rows: BTreeMap<OrderId, Result<OrderRow, String>>,
     pub(crate) trades: Vec<(OrderId, ShopTrade)>,
+    /// Gateways that Overdue does not query.
+    pub(crate) unqueried_gateways: Vec<String>,
 }
 
 /// Row of an order.
@@ -79,8 +81,9 @@ pub(crate) async fn read(
         if next.is_empty() {
             all_trades.sort_unstable();
             all_trades.dedup();
+            let unqueried_gateways = file.orders.unqueried_gateways.clone();
             // The time is read last, because callers take it for the database's time at the end of this call.
-            return Ok(Snapshot { now: now(connection).await?, rows, trades: all_trades });
+            return Ok(Snapshot { now: now(connection).await?, rows, trades: all_trades, unqueried_gateways });
         }
     }
     let text = "too many orders are linked by shared trades".to_owned();
@@ -153,7 +156,8 @@ pub(crate) fn order_row(row: &Row, file: &ShopFile) -> Result<OrderRow, String> 
     Ok(OrderRow { status, times, amount: Money { minor, currency: code } })
 }
 
-async fn trades_of(
+/// Runs the query `trades` for these orders.
+pub(super) async fn trades_of(
     connection: &mut MySqlConnection,
     file: &ShopFile,
     trades: &Statement,

@@ -17,6 +17,7 @@ mod rows_ahead;
 mod runner;
 mod scans;
 mod shop_order;
+mod trades;
 mod turns;
 mod values;
 

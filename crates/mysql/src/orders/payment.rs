@@ -40,10 +40,10 @@ impl ShopDatabase {
         matches!(self.file.payment, PaymentRecord::Statements(_))
     }
 
-    /// Records a payment by the statements of the file, for those orders of its trade that still wait. After an error,
-    /// the payment may or may not be recorded.
-    pub async fn record_payment(&self, payment: &ShopPayment) -> Result<(), ShopError> {
-        let PaymentRecord::Statements(settlement) = &self.file.payment else { return Ok(()) };
+    /// Records a payment by the statements of the file, for those orders of its trade that still wait, and returns
+    /// them. After an error, the payment may or may not be recorded.
+    pub async fn record_payment(&self, payment: &ShopPayment) -> Result<Vec<OrderId>, ShopError> {
+        let PaymentRecord::Statements(settlement) = &self.file.payment else { return Ok(Vec::new()) };
         self.connections
             .call(async |connection| {
                 let schema = self.schema(connection).await?;
@@ -55,7 +55,8 @@ impl ShopDatabase {
                     let mut runner = Runner { file: &self.file, locking: Locking::InTurn, bulk_updates: None };
                     apply(&mut transaction, schema, settling, &ids, &self.held_rows, &mut runner).await?;
                 }
-                transaction.commit().await.map_err(ShopError::of_commit)
+                transaction.commit().await.map_err(ShopError::of_commit)?;
+                Ok(ids)
             })
             .await
     }

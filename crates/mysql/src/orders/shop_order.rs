@@ -14,7 +14,7 @@ pub struct ShopOrder {
     pub amount: Money,
     /// Trades at payment gateways.
     pub trades: Vec<ShopTrade>,
-    /// Text that changes with everything that matters for a close. Orders with a common trade share it.
+    /// Text that changes with everything that matters for a close. Orders with the same trades share it.
     pub revision: String,
 }
 

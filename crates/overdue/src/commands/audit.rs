@@ -1,8 +1,10 @@
-//! `overdue audit`: prints each consistency rule of `store::audit` with the number of its violations.
+//! `overdue audit`: prints each consistency rule of `store::audit` with the number of its violations, and the balance of
+//! the payments.
 
 use std::time::Duration;
 
-use store::Check;
+use order::Money;
+use store::{Balance, Check};
 
 use crate::failure::Failure;
 use crate::output::{escape, print, print_json, table};
@@ -32,6 +34,9 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
         print_json(&audit)?;
     } else {
         print(table(&["rule", "broken by", "for example"], audit.checks.iter().map(row)));
+        if !audit.balances.is_empty() {
+            print(format_args!("\n{}", table(&BALANCE_HEADER, audit.balances.iter().map(balance_row))));
+        }
         if audit.is_stock_remote {
             print("The stock was not checked, because the shop stores it.");
         }
@@ -46,4 +51,35 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
 fn row(check: &Check) -> [String; 3] {
     let broken_by = if check.violations == 0 { "-".to_owned() } else { check.violations.to_string() };
     [check.rule.to_owned(), broken_by, escape(&check.examples.join(" "))]
+}
+
+const BALANCE_HEADER: [&str; 9] = [
+    "gateway",
+    "received",
+    "applied to orders",
+    "refunded",
+    "being refunded",
+    "left to the shop",
+    "waiting for an operator",
+    "being decided",
+    "remainder",
+];
+
+fn balance_row(balance: &Balance) -> [String; 9] {
+    let amount = |minor| match balance.currency.clone() {
+        Some(currency) => Money { minor, currency }.readable(),
+        None => "unknown".to_owned(),
+    };
+
+    [
+        escape(&balance.gateway),
+        amount(balance.received_minor),
+        amount(balance.applied_minor),
+        amount(balance.refunded_minor),
+        amount(balance.refunding_minor),
+        amount(balance.left_to_shop_minor),
+        amount(balance.operator_minor),
+        amount(balance.deciding_minor),
+        amount(balance.remainder_minor),
+    ]
 }

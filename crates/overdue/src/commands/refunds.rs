@@ -1,7 +1,7 @@
 //! `overdue refunds`: lists refunds, and lets an operator retry or resolve them.
 
 use clap::{Subcommand, ValueEnum};
-use store::{RefundRecord, Refunds};
+use store::{OperatorReason, RefundRecord, Refunds};
 use time::format_description::well_known::Rfc3339;
 
 use crate::failure::Failure;
@@ -69,6 +69,9 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
             let refunds = refunds(&database).await?.list(state.map(<&str>::from), limit.into()).await?;
             let header = ["order", "refund", "amount", "state", "since", "payment", "why", "problem"];
             print_list(&refunds, json, "no refunds", table(&header, refunds.iter().map(row)))?;
+            if !json {
+                print_advice(&refunds);
+            }
         }
         Args::Retry { database, refund_no: None, .. } => match refunds(&database).await?.retry_all().await? {
             0 => print("no refunds are waiting"),
@@ -96,20 +99,26 @@ async fn refunds(settings: &DatabaseSettings) -> Result<Refunds, Failure> {
     Ok(Refunds::new(migrated_client(settings).await?))
 }
 
+/// Prints the advice for each reason that occurs in the list.
+fn print_advice(refunds: &[RefundRecord]) {
+    for reason in OperatorReason::ALL {
+        if refunds.iter().any(|refund| refund.operator_reason() == Some(*reason)) {
+            print(format_args!("{}: {}", reason.code(), reason.advice()));
+        }
+    }
+}
+
 fn row(refund: &RefundRecord) -> [String; 8] {
     // The transaction ID is cut to 64 characters for the table, because a gateway may send one of any length.
     let transaction_id = format!("{:.64}", refund.transaction_id.as_deref().unwrap_or("unknown"));
     [
         escape(&refund.order_id),
         refund.refund_no.clone(),
-        match (refund.amount_minor, &refund.currency) {
-            (Some(minor), Some(currency)) => format!("{minor} {currency}"),
-            _ => "unknown".to_owned(),
-        },
+        refund.amount().map_or_else(|| "unknown".to_owned(), |amount| amount.readable()),
         refund.state.clone(),
         refund.created_at.format(&Rfc3339).unwrap_or_default(),
         format!("{} {}", refund.gateway, escape(&transaction_id)),
-        refund.reason.clone(),
+        format!("{}: {}", refund.cause, escape(&refund.reason)),
         escape(refund.problem.as_deref().unwrap_or_default()),
     ]
 }

@@ -98,8 +98,7 @@ fn print_trial(report: &Report, Trial { ids, order, is_payment, changes }: &Tria
     let ids: Vec<String> = ids.iter().map(|id| escape(id.as_str())).collect();
     let is_due = report.now.is_some_and(|now| order.deadline.is_past(now));
     let due = if is_due { "due since" } else { "not due before" };
-    let (created, amount) =
-        (Deadline::at(order.times.created_at), order.amount.in_main_unit(|whole| whole.to_string()));
+    let (created, amount) = (Deadline::at(order.times.created_at), order.amount.readable());
     print(format_args!(
         "\nOrder {}, created {created}, {due} {}, {amount}, {} as follows:",
         ids.join(" and "),

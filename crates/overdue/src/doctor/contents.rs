@@ -242,8 +242,8 @@ mod tests {
             Ok(())
         }
 
-        async fn record_unmatched_payments(&self, _: &[UnmatchedPayment]) -> Result<(), StoreError> {
-            Ok(())
+        async fn record_unmatched(&self, _: &UnmatchedPayment) -> Result<bool, StoreError> {
+            Ok(true)
         }
 
         async fn overdue(&self, _: &PageRequest) -> Result<Option<OverduePage>, StoreError> {

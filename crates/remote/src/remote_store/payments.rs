@@ -3,19 +3,24 @@
 use std::collections::{HashMap, HashSet};
 
 use order::{OrderId, OrderStatus, PaymentFacts, PaymentState};
-use store::{Actor, ItemReply, OrderStore as _, Payment, PaymentOutcome, Reply, ServerTime, StoreError, StoreResult};
+use store::{
+    Actor, ItemReply, OrderStore as _, Payment, PaymentOutcome, ReceivedPayment, Reply, ServerTime, ShopRecord,
+    ShopView, StoreError, StoreResult,
+};
 use time::OffsetDateTime;
 use trace::TraceParent;
 
 use super::RemoteStore;
 use crate::replies::{missing_reply, reply_to, reply_to_load};
-use crate::shop::{LoadResult, Outcome, Settled};
+use crate::shop::{LoadResult, Outcome, Settled, Verdicts};
 
 type PaymentReplies = HashMap<OrderId, ItemReply<PaymentOutcome>>;
 
+/// Payments that are ready for the decision.
+type Views<'p> = Vec<(&'p Payment, ShopView)>;
+
 impl RemoteStore {
-    /// Reports payments to the shop, and records each in Overdue's table according to the shop's response: the payment
-    /// has paid its order, has come after the order ended, or is a second payment.
+    /// Reports payments to the shop, and decides about each with the shop's response.
     pub(super) async fn report_and_record(
         &self,
         payments: &[Payment],
@@ -43,47 +48,43 @@ impl RemoteStore {
             let revivable = self.table.accepting_late(&to_report).await?;
             let Settled { now, verdicts, partial_failure } = self.report_payments(&to_report, &revivable, by).await?;
             time = ServerTime::from(now);
-            // Each payment to record, with the status that Overdue's row gets before the payment is applied to it:
-            // `Pending` if the payment has paid the order, `Cancelled` if the order had ended unpaid in any way, and
-            // `Paid` if another payment came first.
-            let mut to_record = Vec::new();
-            for payment in &to_report {
-                match verdicts.get(&payment.id) {
-                    // Overdue's table marks the order as paid itself, with everything that follows from it.
-                    Some(Ok(Outcome::Done(_))) => to_record.push((payment, OrderStatus::Pending)),
-                    Some(Ok(Outcome::Late)) => to_record.push((payment, OrderStatus::Cancelled)),
-                    Some(Ok(Outcome::Twice)) => to_record.push((payment, OrderStatus::Paid)),
-                    Some(verdict) => drop(replies.insert(payment.id.clone(), reply_to(verdict))),
-                    None => drop(replies.insert(payment.id.clone(), missing_reply())),
-                }
+
+            let views = self.shop_views(&to_report, &verdicts, &mut replies).await?;
+            replies.extend(self.table.record_payments(&views, by, trace).await?.items);
+            for (payment, view) in &views {
+                replies.entry(payment.id.clone()).and_modify(|reply| retry_if_unrecorded(reply, payment, view));
             }
-            let (mut to_record, other_replies) = self.record_if_ended_since(to_record).await?;
-            replies.extend(other_replies);
-            replies.extend(self.reconcile_late_orders(&mut to_record).await?);
-            replies.extend(self.table.record_payments(&to_record, by, trace).await?.items);
+
             // If one of several calls to the shop has failed, the caller repeats the batch, which finds these records.
             partial_failure.map_or(Ok(()), Err)?;
         }
         Ok(Reply { time, items: replies })
     }
 
-    /// Returns true if the shop has recorded this payment before the order ended. The test is to report the payment
-    /// again, because the shop returns `Done` for a payment that it has accepted before. Overdue's table then gets the
-    /// payment too.
-    pub(super) async fn is_recorded_at_shop(&self, payment: &Payment) -> Result<bool, StoreError> {
+    /// Records a payment that cannot be credited now if the shop has recorded it before, for example before a partial
+    /// refund. The test is to report the payment, because a service accepts the same payment again.
+    pub(super) async fn record_if_shop_has(&self, received: &ReceivedPayment) -> Result<(), StoreError> {
+        let (Some(id), Some(receipt)) = (&received.id, received.receipt()) else { return Ok(()) };
         // A pending order must be excluded, because the request would pay it.
-        if matches!(self.status_at_shop(&payment.id).await?, None | Some(OrderStatus::Pending)) {
-            return Ok(false);
+        if matches!(self.status_at_shop(id).await?, None | Some(OrderStatus::Pending)) {
+            return Ok(());
         }
+
+        // The shop's own payment is never refunded here, so it needs no refund number.
+        let (gateway, trade_no) = (received.gateway.clone(), received.trade_no.clone());
+        let payment = [Payment { id: id.clone(), gateway, trade_no, receipt, refund_no: String::new() }];
         let by = Actor::on_timeout("worker");
-        let Settled { verdicts, .. } =
-            self.report_payments(std::slice::from_ref(payment), &HashSet::new(), &by).await?;
-        if !matches!(verdicts.get(&payment.id), Some(Ok(Outcome::Done(_)))) {
-            return Ok(false);
-        }
-        let (paid, replies) = self.record_if_ended_since(vec![(payment, OrderStatus::Pending)]).await?;
-        let recorded = self.table.record_payments(&paid, &by, None).await?.items;
-        Ok(replies.into_values().chain(recorded.into_values()).any(|reply| matches!(reply, ItemReply::Done(_))))
+        let Settled { verdicts, .. } = self.report_payments(&payment, &HashSet::new(), &by).await?;
+        let Some((payment, view)) = self.shop_views(&payment, &verdicts, &mut HashMap::new()).await?.pop() else {
+            return Ok(());
+        };
+
+        let record = match view.record {
+            ShopRecord::Accepted => ShopRecord::Accepted,
+            ShopRecord::This | ShopRecord::Unknown if self.table.lacks_transaction(id).await? => ShopRecord::This,
+            _ => return Ok(()),
+        };
+        self.table.record_payments(&[(payment, ShopView { record, ..view })], &by, None).await.map(drop)
     }
 
     /// Returns a refusal for each order that is pending although this payment of it is recorded as paid: the order was
@@ -120,58 +121,94 @@ impl RemoteStore {
         settled
     }
 
-    /// Reloads the orders whose payment the shop has accepted, because the shop may have cancelled or closed them
-    /// since. The shop refunds such a payment itself, so it is recorded here without a refund. Returns the payments
-    /// that the caller still has to record, and replies for the rest: those recorded here, and those whose order cannot
-    /// be loaded now.
-    async fn record_if_ended_since<'p>(
+    /// Returns the shop's view of each payment. A payment that cannot be decided now gets a reply instead.
+    async fn shop_views<'p>(
         &self,
-        to_record: Vec<(&'p Payment, OrderStatus)>,
-    ) -> Result<(Vec<(&'p Payment, OrderStatus)>, PaymentReplies), StoreError> {
-        let (accepted, mut rest): (Vec<_>, Vec<_>) =
-            to_record.into_iter().partition(|(_, status)| *status == OrderStatus::Pending);
-        let (mut ended_since, mut replies) = (Vec::new(), HashMap::new());
-        if accepted.is_empty() {
-            return Ok((rest, replies));
+        payments: &'p [Payment],
+        verdicts: &Verdicts<Outcome>,
+        replies: &mut PaymentReplies,
+    ) -> Result<Views<'p>, StoreError> {
+        let (mut views, mut accepted) = (Vec::new(), Vec::new());
+        for payment in payments {
+            let view = |status, record| (payment, ShopView { status, record });
+            match verdicts.get(&payment.id) {
+                Some(Ok(Outcome::Done(_))) => accepted.push(payment),
+                Some(Ok(Outcome::Late)) => views.push(view(OrderStatus::Cancelled, ShopRecord::None)),
+                Some(Ok(Outcome::Twice)) => views.push(view(OrderStatus::Paid, ShopRecord::Other(None))),
+                Some(Ok(Outcome::Observed(view))) => views.push((payment, view.clone())),
+                verdict => drop(replies.insert(payment.id.clone(), verdict.map_or_else(missing_reply, reply_to))),
+            }
         }
-        let ids: Vec<OrderId> = accepted.iter().map(|(payment, _)| payment.id.clone()).collect();
+
+        views.extend(self.reload_accepted(&accepted, replies).await?);
+        self.update_ended_copies(&views, replies).await?;
+
+        views.retain(|(payment, _)| !replies.contains_key(&payment.id));
+        Ok(views)
+    }
+
+    /// Reloads the orders whose payment a service has accepted, because it may have cancelled them since.
+    async fn reload_accepted<'p>(
+        &self,
+        payments: &[&'p Payment],
+        replies: &mut PaymentReplies,
+    ) -> Result<Views<'p>, StoreError> {
+        let mut views = Vec::new();
+        if payments.is_empty() {
+            return Ok(views);
+        }
+
+        let ids: Vec<OrderId> = payments.iter().map(|payment| payment.id.clone()).collect();
         let (_, mut reported) = self.shop.load(&ids).await?;
-        for (payment, status) in accepted {
+
+        for payment in payments {
             match reported.remove(&payment.id) {
-                Some(Ok(LoadResult::Order(facts))) => match facts.status {
-                    OrderStatus::Pending | OrderStatus::Paid => rest.push((payment, status)),
-                    OrderStatus::Cancelled | OrderStatus::Closed => ended_since.push(payment),
-                },
+                Some(Ok(LoadResult::Order(order))) => {
+                    let status = if order.status == OrderStatus::Pending { OrderStatus::Paid } else { order.status };
+                    views.push((*payment, ShopView { status, record: ShopRecord::Accepted }));
+                }
                 verdict => drop(replies.insert(payment.id.clone(), reply_to_load(verdict))),
             }
         }
-        self.table.record_paid_then_cancelled(&ended_since).await?;
-        replies.extend(
-            ended_since.iter().map(|payment| (payment.id.clone(), ItemReply::Done(PaymentOutcome::AlreadyRecorded))),
-        );
-        Ok((rest, replies))
+        Ok(views)
     }
 
-    /// Loads the orders of late payments, which records any close that Overdue has made at the shop but not in its own
-    /// table, for example because a process died in between (`reconcile.rs`). This must come first: recording a late
-    /// payment marks a pending row as cancelled, and the event `order.closed` would then never be published. Orders
-    /// that cannot be loaded now are removed from `to_record` and get a reply.
-    async fn reconcile_late_orders(
-        &self,
-        to_record: &mut Vec<(&Payment, OrderStatus)>,
-    ) -> Result<PaymentReplies, StoreError> {
-        let late = to_record.iter().filter(|(_, status)| *status == OrderStatus::Cancelled);
-        let late: Vec<OrderId> = late.map(|(payment, _)| payment.id.clone()).collect();
-        let mut replies = HashMap::new();
-        if !late.is_empty() {
-            let loaded = self.load(&late, None).await?.items.into_iter();
-            replies.extend(loaded.filter_map(|(id, reply)| match reply {
-                ItemReply::Later(wait) => Some((id, ItemReply::Later(wait))),
-                ItemReply::Locked(why) => Some((id, ItemReply::Locked(why))),
-                _ => None,
-            }));
-            to_record.retain(|(payment, _)| !replies.contains_key(&payment.id));
+    /// Loads the orders that have ended other than by these payments. That records who ended them and when
+    /// (`reconcile.rs`), on which the decision depends.
+    async fn update_ended_copies(&self, views: &Views<'_>, replies: &mut PaymentReplies) -> Result<(), StoreError> {
+        let has_ended = |view: &ShopView| match view.status {
+            OrderStatus::Pending => false,
+            OrderStatus::Paid => view.record != ShopRecord::Accepted,
+            OrderStatus::Cancelled | OrderStatus::Closed => true,
+        };
+        let ended: HashMap<&OrderId, &ShopView> =
+            views.iter().filter(|(_, view)| has_ended(view)).map(|(payment, view)| (&payment.id, view)).collect();
+        if ended.is_empty() {
+            return Ok(());
         }
-        Ok(replies)
+
+        let ids: Vec<OrderId> = ended.keys().copied().cloned().collect();
+        for (id, loaded) in self.load(&ids, None).await?.items {
+            let reply = match loaded {
+                ItemReply::Later(wait) => ItemReply::Later(wait),
+                ItemReply::Locked(why) => ItemReply::Locked(why),
+                // The response of a service is final, whereas a shop's tables may have changed since they were read.
+                _ if self.begun.is_none() => continue,
+                ItemReply::Done(order) if order.facts.status == ended[&id].status => continue,
+                _ => ItemReply::Changed,
+            };
+            replies.insert(id, reply);
+        }
+        Ok(())
+    }
+}
+
+/// Turns the reply for a pending order into a retry while the shop, or another attempt, may still record the payment.
+fn retry_if_unrecorded(reply: &mut ItemReply<PaymentOutcome>, payment: &Payment, view: &ShopView) {
+    let Payment { gateway, trade_no, .. } = payment;
+
+    if *reply == ItemReply::Done(PaymentOutcome::Awaited) {
+        let why = view.record.detail().unwrap_or_default();
+        *reply = ItemReply::Locked(format!("{gateway} has received payment {trade_no}, but {why}"));
     }
 }

@@ -8,6 +8,7 @@ use store::{
 };
 use time::OffsetDateTime;
 
+use super::trade_numbers::TradeNumbers;
 use crate::RemoteStore;
 use crate::tables::{Deadlines, Source, pending_orders};
 
@@ -16,6 +17,7 @@ use crate::tables::{Deadlines, Source, pending_orders};
 pub(super) struct Intake {
     pub(super) database: Arc<ShopDatabase>,
     pub(super) deadlines: Deadlines,
+    pub(super) trades: TradeNumbers,
     pub(super) store: RemoteStore,
     /// Stored state of the search in Overdue's database, through which new orders are also inserted.
     pub(super) record: ShopSearch,
@@ -81,6 +83,9 @@ impl Intake {
             self.record.record(last, position).await?;
         }
 
+        let not_due = new.into_iter().filter(|order| !order.deadline.is_past(found.now));
+        self.trades.remember_new(&not_due.map(|order| order.id).collect::<Vec<_>>()).await;
+
         self.load(&changed).await?;
         self.load_or_park(&unpaid_again).await?;
         Ok(old)
@@ -101,8 +106,7 @@ impl Intake {
     }
 }
 
-/// Returns Overdue's copy of a newly found order. The copy has no real trades: a customer may begin one until the
-/// deadline, so they are read from the shop when the order is due.
+/// Returns Overdue's copy of a newly found order. `TradeNumbers` adds its trades.
 fn remote_order(FoundOrder { id, terms }: &FoundOrder, deadline: Option<Deadline>) -> RemoteOrder {
     // `terms` is `None` if the shop's row is invalid. The order then gets placeholder values and is due at once, so
     // that the worker loads it and reports the mistake to an operator.

@@ -9,6 +9,7 @@ mod intake;
 mod new_orders;
 mod pending_orders;
 mod table_reading;
+mod trade_numbers;
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -22,6 +23,7 @@ use time::OffsetDateTime;
 use trace::Throttle;
 
 use self::intake::Intake;
+use self::trade_numbers::TradeNumbers;
 use crate::tables::Deadlines;
 use crate::{RemoteStore, ShopTables};
 
@@ -54,7 +56,8 @@ impl OrderSearch {
         let store = RemoteStore::new(Arc::new(shop), store::RemoteOrderTable::new(client.clone()));
         let (record, closes) = (ShopSearch::new(client.clone()), BegunCloses::new(client.clone()));
         let deadlines = Deadlines::new(Arc::clone(&database), client.clone());
-        let intake = Intake { database, deadlines, store, record, closes, watch: None };
+        let trades = TradeNumbers::new(Arc::clone(&database), client.clone());
+        let intake = Intake { database, trades, deadlines, store, record, closes, watch: None };
         Self {
             intake,
             is_leader: Box::new(is_leader),

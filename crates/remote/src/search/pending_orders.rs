@@ -65,8 +65,13 @@ impl OrderSearch {
                 waiting.contains(&order.id)
                     && checked.get(&order.id).is_none_or(|checked| checked.deadline == order.deadline)
             };
-            let changed = pending.into_iter().filter(|order| !is_unchanged(order)).map(|order| order.id);
-            self.intake.load(&changed.collect::<Vec<_>>()).await?;
+            let (unchanged, changed): (Vec<_>, Vec<_>) = pending.into_iter().partition(is_unchanged);
+            self.intake.load(&changed.into_iter().map(|order| order.id).collect::<Vec<_>>()).await?;
+
+            let reading_trades = Instant::now();
+            self.intake.trades.remember(&unchanged.into_iter().map(|order| order.id).collect::<Vec<_>>()).await;
+            took += reading_trades.elapsed();
+
             after = next;
             if after.is_none() {
                 return Ok(took);

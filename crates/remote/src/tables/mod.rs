@@ -110,7 +110,7 @@ impl Shop for ShopTables {
     }
 
     async fn pay(&self, payments: &[Payment], _: &HashSet<OrderId>, by: &Actor) -> Result<Settled, StoreError> {
-        self.settle_payments(payments, by).await
+        self.observe_payments(payments, by).await
     }
 
     fn records_payments(&self) -> bool {

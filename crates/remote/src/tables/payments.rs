@@ -5,139 +5,177 @@
 //! 1. It calls the shop's payment service.
 //! 2. It runs the SQL for payments from the shop file.
 //! 3. It publishes an event, and the order stays pending until the shop records the payment.
+//!
+//! Nothing is decided here: the result is the shop's view of each payment, an input of the decision table.
 
 use std::collections::{HashMap, HashSet};
 
 use mysql::{LoadedShopOrder, ShopPayment, ShopTrade};
 use order::{OrderId, OrderStatus};
-use store::{Actor, ItemReply, OrderStore as _, Payment, StoreError};
+use store::{Actor, Payment, ShopRecord, ShopView, StoreError};
 
 use super::{ShopTables, store_error};
+use crate::ShopService;
 use crate::shop::{NoVerdict, Outcome, Settled, Shop as _};
 
-/// Facts that Overdue has recorded about an order before its payment.
-struct Recorded {
-    /// True if another payment has paid the order.
-    is_paid_by_another: bool,
-    /// True if Overdue has closed the order.
-    is_closed: bool,
-}
+type Orders = HashMap<OrderId, LoadedShopOrder>;
 
-impl Recorded {
-    /// Returns the outcome of a payment, from these facts and from `order`, which is the order's current state at the
-    /// shop. `obstacle` is the reason why a missed payment could not be recorded.
-    fn outcome(&self, payment: &Payment, order: Option<&LoadedShopOrder>, obstacle: Option<&String>) -> Outcome {
-        let Payment { gateway, trade_no, .. } = payment;
-        let status = match order {
-            Some(LoadedShopOrder::Order(order)) => order.status,
+impl ShopTables {
+    /// Returns the shop's view of each payment. If an order is still pending, Overdue first tries to record its payment
+    /// at the shop.
+    pub(super) async fn observe_payments(&self, payments: &[Payment], by: &Actor) -> Result<Settled, StoreError> {
+        let ids: Vec<OrderId> = payments.iter().map(|payment| payment.id.clone()).collect();
+        let (mut now, mut orders) = self.database.load(&ids).await.map_err(store_error)?;
+
+        let is_missed = |payment: &&Payment| has_status(&orders, &payment.id, OrderStatus::Pending);
+        let missed: Vec<&Payment> = payments.iter().filter(is_missed).collect();
+        let mut attempts = HashMap::new();
+        if !missed.is_empty() {
+            attempts = self.record_missed(&missed, by).await?;
+            (now, orders) = self.database.load(&ids).await.map_err(store_error)?;
+        }
+
+        let paid: Vec<OrderId> = ids.into_iter().filter(|id| has_status(&orders, id, OrderStatus::Paid)).collect();
+        let paid_with = self.database.paid_with(&paid).await.map_err(store_error)?;
+
+        let mut verdicts = HashMap::new();
+        for payment @ Payment { id, .. } in payments {
+            let outcome = self.observe(payment, orders.get(id), attempts.remove(id), paid_with.get(id));
+            verdicts.insert(id.clone(), Ok(outcome));
+        }
+        Ok(Settled { now, verdicts, partial_failure: None })
+    }
+
+    /// `attempt` is the result of `record_missed`, and `paid_with` the number that the shop has recorded.
+    fn observe(
+        &self,
+        payment: &Payment,
+        order: Option<&LoadedShopOrder>,
+        attempt: Option<ShopRecord>,
+        paid_with: Option<&String>,
+    ) -> Outcome {
+        let order = match order {
+            Some(LoadedShopOrder::Order(order)) => order,
             Some(LoadedShopOrder::Blocked(why)) => return Outcome::Locked(why.clone()),
             Some(LoadedShopOrder::Unusable(mistake)) => return Outcome::Refused(mistake.clone()),
             None => return Outcome::Unknown,
         };
-        match status {
-            OrderStatus::Paid if self.is_paid_by_another => Outcome::Twice,
-            OrderStatus::Pending => {
-                Outcome::Locked(obstacle.cloned().unwrap_or_else(|| {
-                    format!("payment {trade_no} at {gateway} was recorded, but the order still waits")
-                }))
+
+        let record = match (order.status, attempt) {
+            (OrderStatus::Pending, Some(ShopRecord::Accepted) | None) => {
+                ShopRecord::Failed("it was recorded, but the order still waits".to_owned())
             }
-            // A payment for an order that Overdue has closed is late, even if the shop has marked the order as paid
-            // since, because its stock was released. In that case the refund waits for an operator
-            // (`OrderStore::is_paid_after_close`).
-            _ if self.is_closed => Outcome::Late,
-            OrderStatus::Paid => Outcome::Done(None),
-            // The shop has ended the order itself, so an operator decides. An automatic refund could be wrong: if
-            // `paid` in the shop file lacks one of the shop's statuses, a paid order looks cancelled.
-            OrderStatus::Cancelled | OrderStatus::Closed => Outcome::Refused(format!(
-                "{gateway} has received payment {trade_no}, but the shop has ended the order without it: \
-                 refund it at the gateway, or correct `paid` in the shop file"
-            )),
+            (OrderStatus::Pending, Some(obstacle)) => obstacle,
+            (OrderStatus::Paid, Some(ShopRecord::Accepted)) => ShopRecord::Accepted,
+            (OrderStatus::Paid, _) => {
+                identify(paid_with.map(String::as_str), payment, &order.trades, self.database.unqueried_gateways())
+            }
+            _ => ShopRecord::Unknown,
+        };
+        Outcome::Observed(ShopView { status: order.status, record })
+    }
+
+    /// Records payments that the shop has missed, in one of the three ways that the header of this file lists. An order
+    /// that has ended meanwhile may have no result.
+    async fn record_missed(
+        &self,
+        payments: &[&Payment],
+        by: &Actor,
+    ) -> Result<HashMap<OrderId, ShopRecord>, StoreError> {
+        if let Some(service) = &self.payment_service {
+            return Ok(record_by_service(service, payments, by).await);
         }
+        if self.database.records_payments() {
+            return Ok(self.record_by_statements(payments).await);
+        }
+
+        self.table.announce_unrecorded(payments).await?;
+        Ok(payments.iter().map(|payment| (payment.id.clone(), ShopRecord::Unsupported)).collect())
+    }
+
+    async fn record_by_statements(&self, payments: &[&Payment]) -> HashMap<OrderId, ShopRecord> {
+        let mut results = HashMap::new();
+        for Payment { id, gateway, trade_no, receipt, .. } in payments {
+            let payment = ShopPayment {
+                id: id.clone(),
+                trade: ShopTrade { gateway: gateway.clone(), trade_no: trade_no.clone() },
+                transaction_id: receipt.transaction_id.clone(),
+                paid_at: receipt.paid_at,
+                amount_minor: receipt.amount.minor,
+            };
+
+            let result = match self.database.record_payment(&payment).await {
+                Ok(paid) if paid.contains(id) => ShopRecord::Accepted,
+                Ok(_) => continue,
+                Err(error) => ShopRecord::Failed(format!("it cannot be recorded: {error}")),
+            };
+            results.insert(id.clone(), result);
+        }
+        results
     }
 }
 
-impl ShopTables {
-    /// Returns the outcome of each payment. If an order is still pending, the shop has missed its payment: Overdue then
-    /// tries to record it at the shop, and loads the order again.
-    pub(super) async fn settle_payments(&self, payments: &[Payment], by: &Actor) -> Result<Settled, StoreError> {
-        let ids: Vec<OrderId> = payments.iter().map(|payment| payment.id.clone()).collect();
-        let (mut now, mut orders) = self.database.load(&ids).await.map_err(store_error)?;
-        let status = |orders: &HashMap<_, _>, id| match orders.get(id) {
-            Some(LoadedShopOrder::Order(order)) => Some(order.status),
-            _ => None,
-        };
-        let missed: Vec<&Payment> =
-            payments.iter().filter(|payment| status(&orders, &payment.id) == Some(OrderStatus::Pending)).collect();
-        let mut obstacles = HashMap::new();
-        if !missed.is_empty() {
-            obstacles = self.record_missed(&missed, by).await?;
-            let ids: Vec<OrderId> = missed.iter().map(|payment| payment.id.clone()).collect();
-            let again = self.database.load(&ids).await.map_err(store_error)?;
-            now = again.0;
-            orders.extend(again.1);
-        }
-        let closed = self.closed_by_overdue(&ids).await?;
-        let paid_by = self.table.paying_transactions(ids.iter()).await?;
-        let verdict = |payment: &Payment| {
-            let id = &payment.id;
-            let recorded = Recorded {
-                is_paid_by_another: paid_by.get(id).is_some_and(|paid| *paid != payment.receipt.transaction_id),
-                is_closed: closed.contains(id),
-            };
-            (id.clone(), Ok(recorded.outcome(payment, orders.get(id), obstacles.get(id))))
-        };
-        Ok(Settled { now, verdicts: payments.iter().map(verdict).collect(), partial_failure: None })
-    }
+/// Returns the payment of a paid order, given its value of `paid_with`. Without a value, a trade that is not queried may
+/// have paid the order.
+fn identify(paid_with: Option<&str>, payment: &Payment, trades: &[ShopTrade], unqueried: &[String]) -> ShopRecord {
+    let internal = trades.iter().filter(|trade| trade.gateway != payment.gateway && unqueried.contains(&trade.gateway));
+    let mut internal = internal.map(|trade| &trade.trade_no).filter(|number| **number != payment.trade_no);
 
-    async fn closed_by_overdue(&self, ids: &[OrderId]) -> Result<HashSet<OrderId>, StoreError> {
-        let kept = self.table.store().load(ids, None).await?.items.into_iter();
-        let closed = kept.filter_map(|(id, reply)| match reply {
-            ItemReply::Done(order) if order.facts.status == OrderStatus::Closed => Some(id),
-            _ => None,
-        });
-        Ok(closed.collect())
+    match paid_with {
+        Some(number) if number == payment.trade_no || number == payment.receipt.transaction_id => ShopRecord::This,
+        Some(number) if internal.any(|other| other == number) => ShopRecord::Internal(number.to_owned()),
+        Some(number) => ShopRecord::Other(Some(number.to_owned())),
+        None => internal.next().map_or(ShopRecord::Unknown, |number| ShopRecord::Other(Some(number.clone()))),
     }
+}
 
-    /// Records payments that the shop has missed, in one of the three ways that the header of this file lists. Returns
-    /// the reason for each order whose payment is still not recorded.
-    async fn record_missed(&self, payments: &[&Payment], by: &Actor) -> Result<HashMap<OrderId, String>, StoreError> {
-        let mut obstacles = HashMap::new();
-        if let Some(service) = &self.payment_service {
-            let payments: Vec<Payment> = payments.iter().map(|payment| (*payment).clone()).collect();
-            let settled = service.pay(&payments, &HashSet::new(), by).await;
-            let verdicts = settled.map(|settled| settled.verdicts);
-            for Payment { id, trade_no, .. } in &payments {
-                let why = match verdicts.as_ref().map(|verdicts| verdicts.get(id)) {
-                    Ok(Some(Ok(Outcome::Done(_)))) => continue,
-                    Ok(Some(Ok(Outcome::Refused(why) | Outcome::Later(why) | Outcome::Locked(why)))) => why.clone(),
-                    Ok(Some(Err(NoVerdict::Garbled(why)))) => why.clone(),
-                    Ok(_) => "it does not accept the payment".to_owned(),
-                    Err(error) => error.to_string(),
-                };
-                obstacles.insert(id.clone(), format!("the shop's service has not recorded payment {trade_no}: {why}"));
-            }
-        } else if self.database.records_payments() {
-            for Payment { id, gateway, trade_no, receipt, .. } in payments {
-                let trade = ShopTrade { gateway: gateway.clone(), trade_no: trade_no.clone() };
-                let payment = ShopPayment {
-                    id: id.clone(),
-                    trade,
-                    transaction_id: receipt.transaction_id.clone(),
-                    paid_at: receipt.paid_at,
-                    amount_minor: receipt.amount.minor,
-                };
-                if let Err(error) = self.database.record_payment(&payment).await {
-                    obstacles
-                        .insert(id.clone(), format!("payment {trade_no} at {gateway} cannot be recorded: {error}"));
-                }
-            }
-        } else {
-            self.table.announce_unrecorded(payments).await?;
-            obstacles.extend(payments.iter().map(|Payment { id, gateway, trade_no, .. }| {
-                let why = format!("{gateway} has received payment {trade_no}, but the shop has not recorded it");
-                (id.clone(), why)
-            }));
+async fn record_by_service(service: &ShopService, payments: &[&Payment], by: &Actor) -> HashMap<OrderId, ShopRecord> {
+    let payments: Vec<Payment> = payments.iter().copied().cloned().collect();
+    let settled = service.pay(&payments, &HashSet::new(), by).await;
+
+    let result = |id: &OrderId| {
+        let why = match settled.as_ref().map(|settled| settled.verdicts.get(id)) {
+            Ok(Some(Ok(Outcome::Done(_)))) => return ShopRecord::Accepted,
+            Ok(Some(Ok(Outcome::Refused(why) | Outcome::Later(why) | Outcome::Locked(why)))) => why.clone(),
+            Ok(Some(Err(NoVerdict::Garbled(why)))) => why.clone(),
+            Ok(_) => "it does not accept the payment".to_owned(),
+            Err(error) => error.to_string(),
+        };
+        ShopRecord::Failed(format!("the shop's service has not recorded it: {why}"))
+    };
+    payments.iter().map(|payment| (payment.id.clone(), result(&payment.id))).collect()
+}
+
+fn has_status(orders: &Orders, id: &OrderId, status: OrderStatus) -> bool {
+    matches!(orders.get(id), Some(LoadedShopOrder::Order(order)) if order.status == status)
+}
+
+#[cfg(test)]
+mod tests {
+    use order::{Money, Receipt};
+    use store::ShopRecord::{Internal, Other, This, Unknown};
+
+    use super::*;
+
+    #[test]
+    fn a_wallet_payment_is_certain_only_if_the_shop_names_it() {
+        let amount = Money { minor: 1999, currency: "CNY".into() };
+        let receipt = Receipt { transaction_id: "4200".into(), paid_at: None, amount, combined: false };
+        let (id, refund_no) = (OrderId::new("1").unwrap(), String::new());
+        let payment = Payment { id, gateway: "wechat".into(), trade_no: "A".into(), receipt, refund_no };
+
+        for (paid_with, (gateway, trade_no), expected) in [
+            (Some("A"), ("wallet", "B"), This),
+            (Some("4200"), ("wallet", "B"), This),
+            (Some("B"), ("wallet", "B"), Internal("B".into())),
+            (Some("B"), ("alipay", "B"), Other(Some("B".into()))),
+            (Some("typo"), ("wallet", "B"), Other(Some("typo".into()))),
+            (None, ("wallet", "B"), Other(Some("B".into()))),
+            (None, ("wallet", "A"), Unknown),
+            (None, ("alipay", "B"), Unknown),
+        ] {
+            let other = [ShopTrade { gateway: gateway.into(), trade_no: trade_no.into() }];
+            assert_eq!(identify(paid_with, &payment, &other, &["wallet".into()]), expected, "{paid_with:?} {other:?}");
         }
-        Ok(obstacles)
     }
 }

@@ -7,6 +7,7 @@ use order::ParkReason;
 use serde::Serialize;
 use tokio_postgres::IsolationLevel;
 
+use super::balance::{Balance, balances};
 use crate::StoreError;
 use crate::orders::registered_order_location;
 
@@ -21,6 +22,8 @@ pub struct Audit {
     pub is_stock_remote: bool,
     /// Results of the checks.
     pub checks: Vec<Check>,
+    /// Sums of the payments by gateway and currency.
+    pub balances: Vec<Balance>,
 }
 
 /// Result of checking a rule.
@@ -45,9 +48,8 @@ pub struct Check {
 /// - `pruned.at`: the time before which orders may have been deleted.
 ///
 /// The table `order_book` has one row with facts about the deployment: `is_elsewhere` is true for remote orders, and
-/// orders that were due before `held_before` are held for an operator. `money/refunds.rs` explains the prefixes of
-/// refund numbers. IDs are compared in the collation "C" of Overdue's tables, because a shop's own IDs may have any
-/// collation.
+/// orders that were due before `held_before` are held for an operator. IDs are compared in the collation "C" of
+/// Overdue's tables, because a shop's own IDs may have any collation.
 const CHECKS: [(&str, &str, &str); 20] = [
     (
         "overdue_pending",
@@ -116,9 +118,13 @@ const CHECKS: [(&str, &str, &str); 20] = [
         "select p.order_id as key from payments p join orders o on o.id collate \"C\" = p.order_id
          where p.state = 'paid'
          and (o.status = 'paid' and (o.transaction_id = p.transaction_id
-              or (o.transaction_id is null and (p.paid_at is null or p.paid_at <= o.paid_at + interval '5 minutes')))) is not true
+              or (o.transaction_id is null and (p.paid_at > o.paid_at + interval '5 minutes') is not true))) is not true
          and not exists (select from refunds r
                          where r.order_id = p.order_id and r.gateway = p.gateway and r.transaction_id = p.transaction_id)
+         -- The balance checks the payments with a stored decision whose orders have ended, or that pay several.
+         and not exists (select from received_payments m
+                         where m.trade_no = p.trade_no and m.transaction_id = p.transaction_id
+                           and (m.outcome = 'left_to_shop' or o.status = 'cancelled' or p.combined))
          -- If the shop cancels an order that was paid, it returns the money itself.
          and not (o.status <> 'pending' and coalesce(o.transaction_id, p.transaction_id) = p.transaction_id
                   and exists (select from order_log l where l.order_id = o.id collate \"C\" and 'paid' in (l.from_status, l.to_status)))
@@ -133,8 +139,8 @@ const CHECKS: [(&str, &str, &str); 20] = [
          where p.state = 'paid' and o.status = 'paid'
            and p.order_id in (select order_id from payments where state = 'paid' group by order_id having count(*) > 1)
            and not exists (select from refunds r
-                           where r.order_id = p.order_id and r.gateway = p.gateway and r.transaction_id = p.transaction_id
-                             and r.refund_no not like 'unplaced-%' and r.refund_no not like 'shared-%')
+                           where r.trade_no = p.trade_no and r.gateway = p.gateway and r.transaction_id = p.transaction_id
+                             and (r.kind in ('refund', 'disputed') or r.resolution = 'resolved'))
            -- The shop refunds payments of remote orders that it has recorded itself.
            and not exists (select from order_book b join order_log l on l.order_id = o.id collate \"C\" and l.from_status = 'paid' and l.actor = 'shop'
                            where b.is_elsewhere)
@@ -157,9 +163,9 @@ const CHECKS: [(&str, &str, &str); 20] = [
         "no_refund_of_paid",
         "the payment of a paid order is not refunded",
         "select r.order_id as key from refunds r join orders o on o.id collate \"C\" = r.order_id
-         where o.status = 'paid' and o.transaction_id = r.transaction_id and r.refund_no like 'overdue-%'
+         where o.status = 'paid' and o.transaction_id = r.transaction_id and r.kind = 'refund'
            -- The refund was held back because the order is paid with it.
-           and coalesce(r.problem, '') !~ '^the order is paid with this payment|resolved by hand: '
+           and r.obstacle is distinct from 'paid_after_close' and r.resolution is null
            and not exists (select from payments p
                            where p.order_id = o.id collate \"C\" and p.state = 'paid' and p.transaction_id = o.transaction_id
                              and (p.gateway, p.trade_no) <> (r.gateway, r.trade_no))",
@@ -280,6 +286,15 @@ pub async fn audit(client: &Client, grace: Duration) -> Result<Audit, StoreError
         let row = transaction.query_one(&counted, &[&grace.as_secs_f64(), &reasons]).await?;
         checks.push(Check { name, rule, violations: row.try_get(0)?, examples: row.try_get(1)? });
     }
+
+    let balances = balances(&transaction, grace).await?;
+    checks.push(Check {
+        name: "payments_balance",
+        rule: "every received payment has an outcome",
+        violations: balances.iter().map(|balance| balance.unexplained).sum(),
+        examples: balances.iter().flat_map(|balance| balance.examples.clone()).take(10).collect(),
+    });
+
     transaction.commit().await?;
-    Ok(Audit { clean: checks.iter().all(|check| check.violations == 0), orders, is_stock_remote, checks })
+    Ok(Audit { clean: checks.iter().all(|check| check.violations == 0), orders, is_stock_remote, checks, balances })
 }

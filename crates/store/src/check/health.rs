@@ -9,7 +9,7 @@ use crate::StoreError;
 
 /// Indexes that frequent statements need, with the consequence if one is missing. A shop's own tables need indexes on
 /// the same columns.
-const INDEXES: [(&str, &str); 21] = [
+const INDEXES: [(&str, &str); 25] = [
     ("orders_pending_by_deadline", "the sweep and the metrics read all orders"),
     ("orders_ended_by_deadline", "the console lists no ended orders of a large table"),
     ("outbox_timeouts", "the timeouts of new orders wait behind events"),
@@ -21,6 +21,10 @@ const INDEXES: [(&str, &str); 21] = [
     ("payments_to_ask", "the sweep reads all payments to find the open ones"),
     ("refunds_to_follow_up", "refunds are slow to find"),
     ("refunds_by_order", "the refunds of an order are slow to find"),
+    ("refunds_by_trade", "each payment reads all refunds"),
+    ("refunds_to_recheck", "workers read all refunds every second"),
+    ("received_payments_by_order", "the payments of an order are slow to find"),
+    ("received_payments_undecided", "workers read all payments every second"),
     ("refunds_by_age", "refunds are slow to list"),
     ("refunds_needing_person", "the console and the metrics read all refunds"),
     ("order_trail_by_age", "old steps of orders are slow to delete"),

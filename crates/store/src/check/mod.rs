@@ -3,7 +3,7 @@
 //!
 //! | file | finds |
 //! | --- | --- |
-//! | `audit` | orders, stock, payments and timers that break a rule |
+//! | `audit`, `balance` | orders, stock, payments and timers that break a rule |
 //! | `setup`, `rights`, `triggers`, `trial_close` | faults in the setup of the database |
 //! | `views`, `slow_lookups` | faults in views over a shop's own tables |
 //! | `health` | orders, timers and refunds that wait for too long, and missing indexes |
@@ -12,6 +12,7 @@
 //! | `processes`, `circuits` | processes, gateways and endpoints that fail |
 
 mod audit;
+mod balance;
 mod circuits;
 mod clocks;
 mod health;
@@ -26,6 +27,7 @@ mod triggers;
 mod views;
 
 pub use self::audit::{Audit, Check, audit};
+pub use self::balance::Balance;
 pub use self::circuits::circuit_findings;
 pub use self::clocks::clock_difference;
 pub use self::health::{

@@ -8,7 +8,7 @@ use crate::StoreError;
 /// Table, trigger, the migration that creates it, and the consequence without it. The trigger `x` runs the function
 /// `overdue_x`.
 #[rustfmt::skip]
-const TRIGGERS: [(&str, &str, &str, &str); 10] = [
+const TRIGGERS: [(&str, &str, &str, &str); 11] = [
     ("orders", "order_moved", "0009_foreign.sql",
         "manual changes get no new timeout and no row in the log"),
     ("orders", "order_ended", "0010_attempts.sql",
@@ -29,6 +29,8 @@ const TRIGGERS: [(&str, &str, &str, &str); 10] = [
         "the stock of deleted orders may be released twice if the shop also releases it"),
     ("freed_stock", "stock_freed", "0023_deleted_items.sql",
         "the stock of deleted orders may be released twice if the shop also releases it"),
+    ("refunds", "refund_written", "0036_received_payments.sql",
+        "refunds that older programs or your SQL write are not recognised"),
 ];
 
 /// Finds triggers that are missing, disabled, or run another function. A view needs none.

@@ -21,14 +21,12 @@ where r.refund_no = due.refund_no
 returning r.refund_no, r.order_id, r.gateway, r.trade_no, r.transaction_id, r.amount_minor, r.currency, r.reason,
           r.state, r.attempts,
           -- `is_kept`: the refund must not be requested, because the shop has since marked the order as paid with this payment. An order
-          -- that is paid without a transaction ID counts as paid with it if `is_late` is true.
-          -- `is_late`: the order had ended before the payment arrived, and no operator has retried the refund. The pattern for `reason`
-          -- matches the text that record_payments.sql writes.
+          -- that is paid without a transaction ID counts as paid with a late payment, unless an operator has retried the refund.
+          -- `is_late`: the order was unpaid when the refund was created, and no operator has retried the refund.
           r.state = 'requested' and exists (
               select from orders o
-              where o.id = r.order_id collate "default" and o.status::text = 'paid'
+              where o.id = (select r.order_id collate "default") and o.status::text = 'paid'
                 and (o.transaction_id = r.transaction_id
-                     or (o.transaction_id is null and r.retried_at is null
-                         and r.reason like 'the order was % before the payment arrived'))) as is_kept,
-          r.retried_at is null and r.reason like 'the order was % before the payment arrived' as is_late,
+                     or (o.transaction_id is null and r.retried_at is null and r.cause = 'late'))) as is_kept,
+          r.retried_at is null and (r.cause = 'late' or r.recheck_at is not null) as is_late,
           extract(epoch from clock_timestamp() - coalesce(r.retried_at, r.created_at))::float8 as age_s

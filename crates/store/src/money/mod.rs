@@ -1,16 +1,23 @@
 //! Gateways and money: the gateways that all processes share (`gateways`), the orders behind trade numbers
-//! (`trades`), the rule for late payments (`late_payment_rule`), and refunds (`refunds`).
+//! (`trades`), the rule for late payments (`late_payment_rule`), refunds (`refunds`), the outcomes of payments
+//! (`outcomes`), and payments that need another look (`follow_ups`) or an operator (`operator_reason`).
 
+mod follow_ups;
 mod gateways;
 mod late_payment_rule;
+mod operator_reason;
+mod outcomes;
 mod refunds;
 mod trades;
 
+pub use self::follow_ups::{FollowUps, Recheck};
 pub use self::gateways::{
     GatewayConflict, GatewayEntry, OpenTrades, RegisteredGateway, allow_other_account, disown_gateway, forget_gateway,
     gateway_conflicts, gateway_of, give_up_gateway, open_trades, record_default_trades, register_gateways,
     registered_gateways, replaced_gateway, set_default_gateway, unknown_gateways, unrecorded_trades, unserved_gateways,
 };
 pub use self::late_payment_rule::{LatePaymentRule, RuleOrigin};
-pub use self::refunds::{DueRefund, RefundProgress, RefundRecord, RefundStep, Refunds};
+pub use self::operator_reason::OperatorReason;
+pub use self::outcomes::{PaymentStatus, payments_of_order};
+pub use self::refunds::{DueRefund, RefundKind, RefundProgress, RefundRecord, RefundStep, Refunds};
 pub use self::trades::Trades;

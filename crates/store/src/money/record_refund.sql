@@ -1,5 +1,5 @@
 -- Records the result of requesting or querying a refund, and writes the event `payment.refunded` if the money has arrived. A refund that
--- has succeeded is not changed, and one that needs an operator can only succeed. Returns a row if the result was recorded.
+-- has succeeded can only be reversed, and one that needs an operator can only succeed. Returns a row if the result was recorded.
 --
 -- $1: refund number.
 -- $2: state.
@@ -9,13 +9,14 @@
 -- $6: time at which the money arrived; null stands for now.
 -- $7: earliest and latest time that the database's clock may show, according to the clock of the process. Nothing is recorded outside this
 -- range, because a wrong clock of the database could postpone the refund for years. The call to the gateway is then repeated.
+-- $8: obstacle, or null.
 with recorded as (
     update refunds
-    set state = $2, attempts = coalesce($3, attempts), problem = $4,
+    set state = $2, attempts = coalesce($3, attempts), problem = $4, obstacle = $8::text,
         next_attempt_at = clock_timestamp() + $5 * interval '1 second',
         succeeded_at = case when $2 = 'succeeded' then coalesce($6, clock_timestamp()) end,
         updated_at = clock_timestamp()
-    where refund_no = $1 and state <> 'succeeded'
+    where refund_no = $1 and (state <> 'succeeded' or ($8 = 'refund_reversed' and resolution is null))
       and (state <> 'needs_person' or $2 = 'succeeded')
       and statement_timestamp() between ($7::text::timestamptz[])[1] and ($7::text::timestamptz[])[2]
     returning *

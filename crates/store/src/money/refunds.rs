@@ -1,6 +1,5 @@
 //! Table of refunds. Workers claim refunds and record each request or query; operators list, retry and resolve them.
-//! Only numbers that begin with `overdue-` are sent to a gateway. Those with `unplaced-` (money that cannot be
-//! credited), `shared-` (a transaction of another trade) and `disputed-` are cases for an operator.
+//! Only rows of the kind `refund` are sent to a gateway. The others are entries for an operator.
 
 use std::time::Duration;
 
@@ -10,6 +9,8 @@ use serde::Serialize;
 use time::OffsetDateTime;
 use tokio_postgres::Row;
 
+use super::follow_ups::FollowUps;
+use super::operator_reason::OperatorReason;
 use crate::StoreError;
 use crate::sql::{agreeing_array, seconds};
 
@@ -44,7 +45,7 @@ pub struct DueRefund {
     pub age: Duration,
     /// True if the shop has since marked the order as paid with this payment, so that the refund must not be requested.
     pub is_kept: bool,
-    /// True if the order had ended before the payment arrived, and no operator has retried the refund. The worker then
+    /// True if the order was unpaid when the refund was created, and no operator has retried the refund. The worker then
     /// checks whether the shop has marked the order as paid after all, before it requests the refund.
     pub is_late: bool,
 }
@@ -76,6 +77,42 @@ pub enum RefundProgress {
     Succeeded(Option<OffsetDateTime>),
     /// An operator must decide, for this reason.
     NeedsPerson(String),
+    /// The refund was not requested, because the shop has marked the order as paid. An operator must decide.
+    Kept,
+    /// The refund has failed after it had succeeded. An operator must decide.
+    Reversed,
+}
+
+impl RefundProgress {
+    /// Returns the problem if the refund needs an operator.
+    #[must_use]
+    pub fn operator_problem(&self) -> Option<&str> {
+        match self {
+            Self::NeedsPerson(problem) => Some(problem),
+            Self::Kept => {
+                Some("the order is paid with this payment: resolve the refund, or cancel the order and retry it")
+            }
+            Self::Reversed => Some("the gateway had reported the refund as succeeded, and now as failed"),
+            Self::Again { .. } | Self::Succeeded(_) => None,
+        }
+    }
+}
+
+/// Kind of a row of `refunds`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, strum::EnumString)]
+#[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
+pub enum RefundKind {
+    /// Refund at a gateway.
+    Refund,
+    /// Payment that could not be credited, and may still pay its order.
+    Unmatched,
+    /// Payment that is neither kept nor refunded without an operator.
+    Disputed,
+    /// Payment whose transaction pays another trade.
+    Shared,
+    /// Entry that an operator can only resolve.
+    Notice,
 }
 
 /// Refund as it is stored.
@@ -116,6 +153,26 @@ pub struct RefundRecord {
     /// Time of the next attempt, unless the refund has ended.
     #[serde(with = "time::serde::rfc3339")]
     pub next_attempt_at: OffsetDateTime,
+    /// Kind of the row.
+    pub kind: RefundKind,
+    /// Code of the reason for the row or, if a refund needs an operator, for that.
+    pub cause: String,
+    /// `accepted`, `returned`, `resolved` or `matched` if the row has ended without a refund by Overdue.
+    pub resolution: Option<String>,
+}
+
+impl RefundRecord {
+    /// Returns the reason why the row needs an operator, if it does.
+    #[must_use]
+    pub fn operator_reason(&self) -> Option<OperatorReason> {
+        self.cause.parse().ok().filter(|_| self.state == "needs_person")
+    }
+
+    /// Returns the amount, if the gateway has reported it.
+    #[must_use]
+    pub fn amount(&self) -> Option<Money> {
+        Some(Money { minor: self.amount_minor?, currency: self.currency.clone()? })
+    }
 }
 
 impl Refunds {
@@ -123,6 +180,12 @@ impl Refunds {
     #[must_use]
     pub fn new(client: Client) -> Self {
         Self { client }
+    }
+
+    /// Returns the payments of the same database that need another look.
+    #[must_use]
+    pub fn follow_ups(&self) -> FollowUps {
+        FollowUps::new(self.client.clone())
     }
 
     /// Claims refunds at these gateways whose next step is due. No other process claims them until the lease ends.
@@ -139,8 +202,7 @@ impl Refunds {
         Ok(rows.iter().filter_map(|row| due_refund(row).transpose()).collect::<Result<_, _>>()?)
     }
 
-    /// Records the result of a step, and returns true if it was recorded. Nothing is recorded if the refund has
-    /// succeeded, or if the clocks of process and database differ. A refund that needs an operator can only succeed.
+    /// Records the result of a step, and returns true if it was recorded. `record_refund.sql` has the conditions.
     pub async fn record(&self, refund_no: &str, progress: &RefundProgress) -> Result<bool, StoreError> {
         let (state, attempts, problem, wait, succeeded_at) = match progress {
             RefundProgress::Again { step, attempts, problem, wait } => {
@@ -149,13 +211,19 @@ impl Refunds {
                 (state, Some(attempts), problem.as_deref(), wait.as_secs_f64(), None)
             }
             RefundProgress::Succeeded(at) => ("succeeded", None, None, 0.0, *at),
-            RefundProgress::NeedsPerson(problem) => ("needs_person", None, Some(problem.as_str()), 0.0, None),
+            _ => ("needs_person", None, progress.operator_problem(), 0.0, None),
         };
+        let obstacle = match progress {
+            RefundProgress::Kept => Some(OperatorReason::PaidAfterClose.code()),
+            RefundProgress::Reversed => Some(OperatorReason::RefundReversed.code()),
+            _ => None,
+        };
+
         let recorded = self
             .client
             .query(
                 include_str!("record_refund.sql"),
-                &[&refund_no, &state, &attempts, &problem, &wait, &succeeded_at, &agreeing_array()],
+                &[&refund_no, &state, &attempts, &problem, &wait, &succeeded_at, &agreeing_array(), &obstacle],
             )
             .await?;
         Ok(!recorded.is_empty())
@@ -192,7 +260,9 @@ impl Refunds {
     async fn records(&self, condition: &str, values: Arguments<'_>) -> Result<Vec<RefundRecord>, StoreError> {
         let list = format!(
             "select refund_no, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason, state, problem,
-                 attempts, created_at, succeeded_at, went_back, said, next_attempt_at
+                 attempts, created_at, succeeded_at, went_back, said, next_attempt_at, kind, resolution,
+                 case when kind = 'refund' and state = 'needs_person' then coalesce(obstacle, 'refund_failed')
+                      else cause end as cause
              from refunds where {condition}"
         );
         let rows = self.client.replanning().query(&list, values).await?;
@@ -200,24 +270,23 @@ impl Refunds {
     }
 
     /// Returns a refund that needed an operator to the workers, which request it again under the same number. Returns
-    /// false if no refund with this number needs an operator, or if the number does not begin with `overdue-`, so that
-    /// there is nothing to request.
+    /// false if no refund with this number needs an operator, or if the row is of another kind.
     pub async fn retry(&self, refund_no: &str) -> Result<bool, StoreError> {
         let retry = "update refunds
                      set state = 'requested', attempts = 0, next_attempt_at = clock_timestamp(),
                          retried_at = clock_timestamp(), updated_at = clock_timestamp()
-                     where refund_no = $1 and state = 'needs_person' and refund_no like 'overdue-%'";
+                     where refund_no = $1 and state = 'needs_person' and kind = 'refund'";
         Ok(self.client.execute(retry, &[&refund_no]).await? == 1)
     }
 
     /// Makes all refunds due at once that need an operator or wait for their next request, for example after the
-    /// merchant has deposited money at the gateway. Only numbers with `overdue-` count. Returns the number of refunds.
+    /// merchant has deposited money at the gateway. Returns the number of refunds.
     pub async fn retry_all(&self) -> Result<u64, StoreError> {
         let retry = "update refunds
                      set state = 'requested', next_attempt_at = clock_timestamp(), updated_at = clock_timestamp(),
                          attempts = case state when 'requested' then attempts else 0 end,
                          retried_at = case state when 'requested' then retried_at else clock_timestamp() end
-                     where state in ('needs_person', 'requested') and refund_no like 'overdue-%'";
+                     where state in ('needs_person', 'requested') and kind = 'refund'";
         Ok(self.client.replanning().execute(retry, &[]).await?)
     }
 
@@ -226,7 +295,7 @@ impl Refunds {
     pub async fn resolve(&self, refund_no: &str, note: &str) -> Result<bool, StoreError> {
         let resolve = "update refunds
                        set state = 'succeeded', succeeded_at = clock_timestamp(), updated_at = clock_timestamp(),
-                           problem = concat_ws('; ', problem, 'resolved by hand: ' || $2)
+                           resolution = 'resolved', problem = concat_ws('; ', problem, 'resolved by hand: ' || $2)
                        where refund_no = $1 and state = 'needs_person'";
         Ok(self.client.execute(resolve, &[&refund_no, &note]).await? == 1)
     }
@@ -273,5 +342,9 @@ fn refund_record(row: &Row) -> Result<RefundRecord, tokio_postgres::Error> {
         went_back: row.try_get("went_back")?,
         said: row.try_get::<_, Option<&[u8]>>("said")?.map(|bytes| String::from_utf8_lossy(bytes).into_owned()),
         next_attempt_at: row.try_get("next_attempt_at")?,
+        // A newer program may write further kinds.
+        kind: row.try_get::<_, &str>("kind")?.parse().unwrap_or(RefundKind::Notice),
+        cause: row.try_get("cause")?,
+        resolution: row.try_get("resolution")?,
     })
 }

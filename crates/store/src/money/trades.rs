@@ -18,11 +18,10 @@ impl Trades {
         Self { client }
     }
 
-    /// Returns the orders whose payments have this trade number, but at most two, which suffices to detect a trade of
-    /// several orders. If no payment has it, the number is taken as an order ID. That is not done for remote orders
-    /// (`is_elsewhere`), because only the shop can tell which order the trade belongs to.
+    /// Returns the orders whose payments have this trade number. If no payment has it, the number is taken as an
+    /// order ID. That is not done for remote orders (`is_elsewhere`), because only the shop has their trades.
     pub async fn orders_of(&self, gateway: &str, trade_no: &str) -> Result<Vec<OrderId>, StoreError> {
-        let find = "with named as (select order_id as id from payments where trade_no = $1 and gateway = $2 limit 2)
+        let find = "with named as (select order_id as id from payments where trade_no = $1 and gateway = $2)
                  select id from named
                  union all
                  select id from orders

@@ -49,6 +49,8 @@ pub enum OrderStep {
     Forwarded,
     /// A worker called a gateway.
     GatewayQueried,
+    /// A worker could not settle the order, and will retry.
+    Blocked,
     /// A gateway sent a notification.
     Notified,
     /// A refund took a step.
@@ -72,8 +74,8 @@ struct Step {
 pub struct OrderStepRow {
     /// Time of the step, by the database's clock.
     pub at: OffsetDateTime,
-    /// Name of the step: `relayed`, `announced`, `came`, `sent_on`, `asked`, `notified`, `refund`, `delivered` or
-    /// `undelivered`. The relay writes the first two.
+    /// Name of the step: `relayed`, `announced`, `came`, `sent_on`, `asked`, `blocked`, `notified`, `refund`,
+    /// `delivered` or `undelivered`. The relay writes the first two.
     pub step: String,
     /// Part of the program, gateway or endpoint that took the step.
     pub actor: String,
@@ -108,11 +110,13 @@ impl Default for Inner {
 
 impl OrderStep {
     /// Returns the name in the table `order_trail`.
-    fn as_str(self) -> &'static str {
+    #[must_use]
+    pub fn as_str(self) -> &'static str {
         match self {
             Self::Received => "came",
             Self::Forwarded => "sent_on",
             Self::GatewayQueried => "asked",
+            Self::Blocked => "blocked",
             Self::Notified => "notified",
             Self::Refund => "refund",
             Self::Delivered => "delivered",
@@ -123,7 +127,7 @@ impl OrderStep {
     /// Returns true for steps that every order or event takes, which may be left out in a burst. Other steps, such as
     /// those about money, are left out only if the channel is full or the write fails.
     fn is_frequent(self) -> bool {
-        matches!(self, Self::Received | Self::Forwarded | Self::Delivered)
+        matches!(self, Self::Received | Self::Forwarded | Self::Blocked | Self::Delivered)
     }
 }
 

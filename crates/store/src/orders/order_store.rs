@@ -7,9 +7,12 @@ mod early_timeout;
 mod obstacle;
 mod page;
 mod payment;
+mod received_payment;
 mod reply;
+mod shop_view;
 
 use std::collections::HashSet;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use database::ServerTime;
@@ -21,8 +24,10 @@ pub use self::creation::Creation;
 pub use self::early_timeout::EarlyTimeout;
 pub use self::obstacle::{Obstacle, ObstacleKind};
 pub use self::page::{OverduePage, PageCursor, PageRequest};
-pub use self::payment::{Payment, PaymentOutcome, TradeFinding, TradeNote, UnmatchedPayment};
+pub use self::payment::{Payment, PaymentOutcome, TradeFinding, TradeNote};
+pub use self::received_payment::{Mismatch, ReceivedPayment, UnmatchedPayment};
 pub use self::reply::{ItemReply, Reply, StoreResult};
+pub use self::shop_view::{ShopRecord, ShopView};
 use crate::StoreError;
 
 /// Interface through which orders are loaded and settled: PostgreSQL tables, or the shop's service. The worker's
@@ -60,30 +65,30 @@ pub trait OrderStore: Send + Sync {
         Err(StoreError::Refused("this order store closes only orders that were loaded".to_owned()))
     }
 
-    /// Records payments. A pending order becomes paid, and its stock is sold. If the order has ended before, the
-    /// payment is refunded, unless it revives the order. `payments` has each ID once.
+    /// Stores payments that gateways have reported, before anything is decided. A decision is expected within `wait`;
+    /// without one, the payment goes to an operator. The store of a watch decides nothing, and keeps this default.
+    async fn receive_payments(&self, payments: &[ReceivedPayment], wait: Duration) -> Result<(), StoreError> {
+        let _ = (payments, wait);
+        Ok(())
+    }
+
+    /// Decides about payments that match their orders, by the table in `docs/payments.md`, and carries out the result.
+    /// `payments` has each ID once.
     async fn pay(&self, payments: &[Payment], by: &Actor, trace: Option<&TraceParent>) -> StoreResult<PaymentOutcome>;
 
     /// Records what gateways have reported about trades that are not paid. A trade that is recorded as paid stays paid.
     /// `notes` has each trade once.
     async fn record_trade_notes(&self, notes: &[TradeNote]) -> Result<(), StoreError>;
 
-    /// Records money that a gateway has received and that cannot be credited, so that an operator finds it among the
-    /// refunds. The same money is recorded once.
-    async fn record_unmatched_payments(&self, payments: &[UnmatchedPayment]) -> Result<(), StoreError>;
+    /// Decides about a payment that cannot be credited, by the same table. Returns true if it needs an operator, who
+    /// then finds it among the refunds, once.
+    async fn record_unmatched(&self, unmatched: &UnmatchedPayment) -> Result<bool, StoreError>;
 
     /// Records why orders could not be settled. Only the store of a watch implements this, for its report. Outside a
     /// watch, the messages of such orders are retried or parked instead.
     async fn record_obstacles(&self, obstacles: &[Obstacle]) -> Result<(), StoreError> {
         let _ = obstacles;
         Ok(())
-    }
-
-    /// Returns true if this payment already pays its order or is refunded. For a remote order, returns true if the shop
-    /// has recorded the payment; a later refund is the shop's own business.
-    async fn is_payment_recorded(&self, payment: &Payment) -> Result<bool, StoreError> {
-        let _ = payment;
-        Ok(false)
     }
 
     /// Returns true if the shop has marked this order as paid since Overdue closed it. Its payment is then not refunded

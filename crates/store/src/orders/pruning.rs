@@ -42,7 +42,7 @@ pub struct PruneReport {
 /// Selects the tables, or their partitions, in the order of the run. Views are left out.
 const PARTS: &str = "
     select t.name, coalesce(p.relid, c.oid::regclass)::text as part
-    from unnest('{orders, order_log, payments, refunds, order_options, idempotency_keys}'::text[])
+    from unnest('{orders, order_log, payments, refunds, received_payments, order_options, idempotency_keys}'::text[])
         with ordinality as t (name, place)
     join pg_class c on c.oid = to_regclass(t.name) and c.relkind in ('r', 'p')
     left join pg_partition_tree(c.oid) p on p.isleaf

@@ -19,7 +19,7 @@ grouped as not materialized (
            decision = 'close' and is_closed as also_closed,
            decision = 'close' and status = 'pending' and transaction_id is null and payment_deadline < now - job.time_max as never_closed,
            decision is null and is_closed and was_due and transaction_id is null and problem_kind is null as closed_first,
-           is_closed and transaction_id is not null as closed_although_paid,
+           is_closed and transaction_id is not null and not was_paid as closed_although_paid,
            decision = 'close' and (status = 'paid' or transaction_id is not null) as paid_afterwards,
            decision = 'pay' and status = 'pending' as missed_payments,
            was_due and not has_timeout and is_due_in_watch

@@ -17,19 +17,28 @@ set gateway = $2, trade_no = $3, transaction_id = $4, paid_at = $5, amount_minor
                case when problem is not null then clock_timestamp() end
         from (select coalesce(w.decision, case when w.status = 'pending' then 'pay' end) as decision,
                      coalesce(w.decided_at, case when w.status = 'pending' then $8::timestamptz end) as decided_at) decided,
-        lateral (select case
-            when decision = 'pay' and w.status <> 'paid' and not $9::boolean
-                then 'the shop has missed the payment, and its file has no way to record it (docs/mysql.md)'
-            -- If the orders are in a shop's own tables (`place` is set), Overdue refunds only orders that it has closed itself. It could
-            -- not have closed an order that was never seen pending after its deadline (`was_due`).
-            when w.status in ('closed', 'cancelled') and not w.was_due and (select place is not null from order_book where is_only)
-                then 'the shop has ended the order without its payment: refund it, or correct `paid` in the shop file'
-            -- The order may have been paid in another way, which record_payments.sql calls `disputed`.
-            when w.status = 'paid' and not (select is_elsewhere from order_book where is_only) then (
-                select case when o.transaction_id <> $4 then 'the order was marked as paid with another transaction, ' || left(o.transaction_id, 200)
-                            when o.transaction_id is null and ($5::timestamptz <= o.paid_at + interval '5 minutes') is not true and $5 is not null
-                                then 'the order has no transaction, and its paid_at is missing or earlier than this payment' end
-                from orders o where o.id = $1 limit 1)
-            end as problem) judged)
+        -- Inputs of the decision table, as far as a watch has them. `o` is null for a remote order.
+        lateral (
+            select case when w.status = 'paid' then 'paid' when decision = 'pay' and not $9::boolean then 'missed'
+                        when w.status = 'pending' then 'pending' else 'ended' end as order_state,
+                   case when w.status <> 'paid' and not w.was_paid then 'none'
+                        when coalesce(o.transaction_id <> $4, $5::timestamptz > o.paid_at + interval '5 minutes') then 'unconfirmed'
+                        else 'this' end as recorded,
+                   -- In a shop's own tables (`place` is set), the shop has ended an order that was never seen pending after its deadline.
+                   case when w.status in ('closed', 'cancelled') and not w.was_due and b.place is not null and ($5 > w.ended_at) is not true
+                       then 'unclear' else 'current' end as timing,
+                   o.transaction_id as other
+            from (select) one
+            left join order_book b on b.is_only
+            left join orders o on o.id = $1 and not b.is_elsewhere
+            limit 1) facts,
+        lateral (
+            select case reason
+                when 'missed_by_shop' then 'the shop has missed the payment, and its file has no way to record it (docs/mysql.md)'
+                when 'cancelled_by_shop' then 'the shop has ended the order without its payment: refund it, or correct `paid` in the shop file'
+                when 'other_payment' then coalesce('the order was marked as paid with another transaction, ' || left(other, 200),
+                                                   'the order has no transaction, and its paid_at is earlier than this payment')
+                end as problem
+            from overdue_decide_payment('new', 'valid', order_state, recorded, timing)) judged)
 where w.order_id = $1::text
 returning coalesce(w.decision = 'pay' and w.decided_at = $8, false)

@@ -42,6 +42,7 @@ recorded as (
                          coalesce(w.status, 'pending') in ('pending', 'unknown') as ends) change),
         -- A message about an order that was overdue and has ended does not count as its timeout, because the end causes a message, too.
         has_timeout = w.has_timeout or excluded.has_timeout and (excluded.status = 'pending' or not w.was_due),
+        was_paid = w.was_paid or w.status is not distinct from 'paid',
         has_trades = w.has_trades or excluded.has_trades,
         next_read_at = excluded.next_read_at
     returning w.order_id, w.decision, w.next_query_at, w.seen_at

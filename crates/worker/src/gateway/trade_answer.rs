@@ -8,7 +8,9 @@ use order::{
     ReportedPayment, Verdict,
 };
 use payment::refund_no;
-use store::{Creation, LoadedOrder, Payment, TradeFinding, TradeNote, UnmatchedPayment, gateway_of};
+use store::{
+    Creation, LoadedOrder, Mismatch, Payment, ReceivedPayment, TradeFinding, TradeNote, UnmatchedPayment, gateway_of,
+};
 use time::OffsetDateTime;
 
 /// `TradeQuery` names a trade whose state a gateway is to report, with the facts of its order that the answer depends
@@ -59,11 +61,16 @@ impl TradeAnswers {
         self.by_order.get(id).map_or(&[], Vec::as_slice)
     }
 
-    /// Adds an answer, and removes the previous one about the same trade.
+    /// Adds an answer, and removes the previous one about the same trade. Payments are decided in the order in
+    /// which they were made.
     pub(crate) fn add(&mut self, answer: TradeAnswer) {
         let answers = self.by_order.entry(answer.query.id.clone()).or_default();
         answers.retain(|other| !other.query.payment.is_of_trade(&answer.query.payment));
         answers.push(answer);
+        answers.sort_by_key(|answer| match &answer.verdict {
+            Verdict::Paid(receipt) => receipt.paid_at,
+            _ => None,
+        });
     }
 
     /// Removes the answer about a payment that has been recorded. Returns true if answers about other trades of the
@@ -145,18 +152,62 @@ impl TradeAnswer {
         TradeNote { id: id.clone(), gateway, trade_no, finding, exists: self.exists, next_query: None }
     }
 
-    /// Returns the money that the gateway reports but that cannot be credited to the order.
-    pub(crate) fn unmatched_payment(&self) -> Option<UnmatchedPayment> {
-        let Verdict::Person { reason, detail, money: Some(money) } = &self.verdict else { return None };
-        let TradeQuery { id, payment, .. } = &self.query;
-        Some(UnmatchedPayment {
-            id: Some(id.clone()),
-            gateway: payment.gateway.clone(),
-            trade_no: payment.trade_no.clone(),
-            money: (**money).clone(),
-            problem: detail.clone(),
-            went_back: *reason == ParkReason::RefundedAtGateway,
-        })
+    /// Returns the payment that the gateway reports, whether or not it fits the order.
+    pub(crate) fn received_payment(&self) -> Option<ReceivedPayment> {
+        let money = match &self.verdict {
+            Verdict::Paid(receipt) => money_of(receipt),
+            Verdict::Person { money: Some(money), .. } => (**money).clone(),
+            _ => return None,
+        };
+        Some(received(&self.query.id, &self.query.payment, money))
+    }
+
+    /// Returns the payment that the gateway reports if it cannot be credited to the order.
+    pub(crate) fn unmatched_payment(&self, order: Option<&OrderFacts>) -> Option<UnmatchedPayment> {
+        let payment = self.received_payment()?;
+        let is_pending = order.is_some_and(|order| order.status == OrderStatus::Pending);
+
+        let (mismatch, problem) = match &self.verdict {
+            Verdict::Person { detail, .. } if payment.money.is_returned() && !is_pending => {
+                (Mismatch::Returned, detail.as_str())
+            }
+            Verdict::Person { reason, detail, .. } => {
+                (mismatch_of(*reason, &payment.money, &self.query.payment), detail.as_str())
+            }
+            _ if order.is_none() => (Mismatch::UnknownOrder, NO_SUCH_ORDER),
+            _ => return None,
+        };
+        Some(UnmatchedPayment { payment, mismatch, problem: problem.to_owned() })
+    }
+}
+
+/// Problem of a payment with [`Mismatch::UnknownOrder`].
+pub(crate) const NO_SUCH_ORDER: &str = "the order that it pays does not exist";
+
+/// Returns the type of the problem for which the close protocol has rejected a payment.
+pub(crate) fn mismatch_of(reason: ParkReason, money: &ReportedPayment, expected: &PaymentFacts) -> Mismatch {
+    if reason == ParkReason::RefundedAtGateway {
+        Mismatch::Refunded
+    } else if expected.amount.currency.is_empty() {
+        Mismatch::UnknownOrder
+    } else if money.amount.as_ref().is_some_and(|amount| *amount != expected.amount) {
+        Mismatch::WrongAmount
+    } else {
+        Mismatch::Invalid
+    }
+}
+
+/// Returns the payment of an order's trade.
+pub(crate) fn received(id: &OrderId, trade: &PaymentFacts, money: ReportedPayment) -> ReceivedPayment {
+    ReceivedPayment { id: Some(id.clone()), gateway: trade.gateway.clone(), trade_no: trade.trade_no.clone(), money }
+}
+
+fn money_of(receipt: &Receipt) -> ReportedPayment {
+    ReportedPayment {
+        transaction_id: Some(receipt.transaction_id.clone()),
+        paid_at: receipt.paid_at,
+        amount: Some(receipt.amount.clone()),
+        said: Vec::new(),
     }
 }
 
@@ -172,18 +223,10 @@ pub(crate) fn older_payment(
     let is_older = order.facts.status == OrderStatus::Pending && order.creation?.is_after_payment(trade, receipt, now);
 
     is_older.then(|| UnmatchedPayment {
-        id: Some(id.clone()),
-        gateway: trade.gateway.clone(),
-        trade_no: trade.trade_no.clone(),
-        money: ReportedPayment {
-            transaction_id: Some(receipt.transaction_id.clone()),
-            paid_at: receipt.paid_at,
-            amount: Some(receipt.amount.clone()),
-            said: Vec::new(),
-        },
+        payment: received(id, trade, money_of(receipt)),
+        mismatch: Mismatch::Older,
         problem: "the payment is older than the order, so it may belong to an earlier order with this number"
             .to_owned(),
-        went_back: false,
     })
 }
 

@@ -3,4 +3,7 @@
 
 pub(crate) mod notification_outcome;
 pub(crate) mod notifications;
+mod notified_trade;
+mod payment_follower;
+mod refund_notification;
 pub(crate) mod refunder;

@@ -1,27 +1,27 @@
 //! Notifications: the HTTP requests by which a gateway reports a payment or a refund. To credit a trade is to record
-//! its payment for its order. Money that fits no order is recorded for an operator. `take` verifies a notification,
-//! `credit_trade` finds the order of each reported trade, and `credit` checks the trade against that order and records
-//! the payment. After an error, the gateway sends the notification again.
+//! its payment for its order. `take` verifies a notification and stores its payments, `credit_trade` finds the orders of
+//! each trade, and `credit` checks the trade against one order and has the payment decided. After an error, the gateway
+//! sends the notification again.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use http::HeaderMap;
-use order::{
-    GatewayAnswer, OrderId, OrderStatus, PaymentFacts, PaymentState, Step, Trade, TradeState, Verdict, next_step,
-};
-use payment::{Acknowledgement, GatewayFault, Notification, NotifiedTrade, Refund, RefundState};
+use order::{GatewayAnswer, OrderId, OrderStatus, PaymentFacts, PaymentState, Step, TradeState, Verdict, next_step};
+use payment::{Acknowledgement, GatewayFault, Notification, NotifiedTrade, Refund};
 use store::{
-    Actor, ItemReply, LoadedOrder, OrderStep, PaymentOutcome, RefundProgress, Refunds, Reply, TradeFinding, TradeNote,
-    Trades, UnmatchedPayment, gateway_of,
+    Actor, ItemReply, LoadedOrder, Mismatch, OrderStep, PaymentOutcome, Refunds, Reply, TradeFinding, TradeNote,
+    Trades, UnmatchedPayment,
 };
 use time::OffsetDateTime;
 
 use super::notification_outcome::{NotificationError, NotificationOutcome};
+use super::notified_trade::{expected_payment, has_money, is_recorded_before_change, past_payment, received};
+use super::refund_notification::notified_progress;
 use crate::gateway::close_protocol::describe_trade;
 use crate::gateway::gateway_client::{CallKind, GatewayClient};
 use crate::gateway::gateways::Gateways;
-use crate::gateway::trade_answer::{older_payment, payment_of};
+use crate::gateway::trade_answer::{NO_SUCH_ORDER, mismatch_of, older_payment, payment_of};
 use crate::resolve::shared_store::SharedStore;
 
 /// `Notifications` handles the notifications of payment gateways. Payments are recorded in the same way as those that a
@@ -44,11 +44,6 @@ const REMOTE_ORDER_WAIT: Duration = Duration::from_hours(23);
 /// transaction may still be open. Gateways repeat notifications for a day.
 const COMMIT_WAIT: Duration = Duration::from_mins(10);
 
-/// Time after a payment during which a notification may be the first about it. Later ones report something else, such
-/// as a partial refund or the end of the time for refunds, up to a year after the payment. By then the order may have
-/// been deleted.
-const FIRST_NOTIFICATION_MAX: Duration = Duration::from_hours(48);
-
 impl Notifications {
     /// Returns a handler for the notifications of these gateways.
     #[must_use]
@@ -70,14 +65,16 @@ impl Notifications {
             return Err(NotificationError::UnknownGateway(gateway.to_owned()));
         }
         let parsed = parse_notification(&clients, headers, body).await.map_err(NotificationError::Refused)?;
+        self.store_payments(&parsed[0]).await?;
+
         let (client, notification) = self.of_account(parsed).await?;
         let client = client.as_ref();
         match notification {
             Notification::Trade { trade_no, trade } => {
-                self.take_trade(client, &NotifiedTrade { trade_no, other_no: None, trade }).await
+                self.credit_trade(client, &NotifiedTrade { trade_no, other_no: None, trade }).await
             }
             Notification::Trades(trades) => self.take_trades(client, &trades).await,
-            Notification::Refund { refund_no, refund } => self.take_refund(&refund_no, &refund).await,
+            Notification::Refund { refund_no, refund } => self.take_refund(client, &refund_no, &refund).await,
             Notification::Other(_) => Ok(NotificationOutcome::Nothing),
         }
     }
@@ -86,6 +83,26 @@ impl Notifications {
     #[must_use]
     pub fn acknowledgement(&self, gateway: &str) -> Option<Acknowledgement> {
         self.gateways.clients_of(gateway).first().map(|client| client.gateway.acknowledgement())
+    }
+
+    /// Stores the payments of a notification, before their orders are loaded.
+    async fn store_payments(&self, (client, notification): &Parsed) -> Result<(), NotificationError> {
+        let trades = match notification.clone() {
+            Notification::Trade { trade_no, trade } => vec![NotifiedTrade { trade_no, other_no: None, trade }],
+            Notification::Trades(trades) => trades,
+            Notification::Refund { .. } | Notification::Other(_) => return Ok(()),
+        };
+
+        for notified in trades.iter().filter(|notified| has_money(&notified.trade)) {
+            let id = self.orders_of(&client.name, notified).await?.pop();
+            let wait = match id {
+                Some(_) => Duration::ZERO,
+                None if self.trades.orders_are_remote().await? => REMOTE_ORDER_WAIT,
+                None => COMMIT_WAIT,
+            };
+            self.store.store.receive_payments(&[received(client, id, notified)], wait).await?;
+        }
+        Ok(())
     }
 
     /// Returns the client of the account that sent the notification. Several clients accept the signature if their
@@ -105,18 +122,23 @@ impl Notifications {
         Ok(parsed.swap_remove(0))
     }
 
-    async fn take_refund(&self, refund_no: &str, refund: &Refund) -> Result<NotificationOutcome, NotificationError> {
-        let progress = match refund.state {
-            RefundState::Succeeded => RefundProgress::Succeeded(refund.succeeded_at),
-            RefundState::Abnormal => RefundProgress::NeedsPerson("the gateway cannot complete it".to_owned()),
-            RefundState::Closed => {
-                RefundProgress::NeedsPerson("the gateway has closed the refund without paying it".to_owned())
-            }
-            _ => return Ok(NotificationOutcome::Nothing),
+    async fn take_refund(
+        &self,
+        client: &GatewayClient,
+        refund_no: &str,
+        refund: &Refund,
+    ) -> Result<NotificationOutcome, NotificationError> {
+        let Some(record) = self.refunds.get(refund_no).await? else { return Ok(NotificationOutcome::Nothing) };
+        let Some(progress) = notified_progress(client, &record, refund).await else {
+            return Ok(NotificationOutcome::Nothing);
         };
+
         // `record` returns false if an earlier notification or a query has already recorded the end of the refund.
-        if self.refunds.record(refund_no, &progress).await? && matches!(progress, RefundProgress::Succeeded(_)) {
-            self.gateways.metrics().refunds_arrived.inc();
+        if self.refunds.record(refund_no, &progress).await? {
+            match progress.operator_problem() {
+                Some(problem) => tracing::error!(refund = refund_no, problem, "a refund needs an operator"),
+                None => drop(self.gateways.metrics().refunds_arrived.inc()),
+            }
         }
         Ok(NotificationOutcome::Refund)
     }
@@ -129,85 +151,78 @@ impl Notifications {
     ) -> Result<NotificationOutcome, NotificationError> {
         let mut outcomes = Vec::with_capacity(trades.len());
         for notified in trades {
-            outcomes.push(self.take_trade(client, notified).await);
+            outcomes.push(self.credit_trade(client, notified).await);
         }
-        let mut outcomes = outcomes.into_iter().collect::<Result<Vec<_>, _>>()?;
-        // `Unchanged` takes precedence, because that order stayed pending: `api/src/notify.rs` handles it separately.
-        let is_unchanged = |outcome: &NotificationOutcome| {
-            matches!(outcome, NotificationOutcome::Credited(_, PaymentOutcome::Unchanged))
-        };
-        let reported = outcomes.iter().position(is_unchanged).unwrap_or(0);
-        Ok(if outcomes.is_empty() { NotificationOutcome::Nothing } else { outcomes.swap_remove(reported) })
+        NotificationOutcome::of_all(outcomes)
     }
 
-    /// Credits one trade. If its money fits no order, records the money for an operator.
-    async fn take_trade(
-        &self,
-        client: &GatewayClient,
-        notified: &NotifiedTrade,
-    ) -> Result<NotificationOutcome, NotificationError> {
-        let (gateway, NotifiedTrade { trade_no, trade, .. }) = (&client.name, notified);
-        let arrived = Instant::now();
-        let outcome = self.credit_trade(client, notified).await?;
-        if let NotificationOutcome::Credited(id, _) | NotificationOutcome::Mismatch(id, _) = &outcome {
-            let (trade, outcome) = (describe_trade(trade), outcome.describe());
-            client.log_step_at(OrderStep::Notified, arrived, id, &format!("trade {trade_no}: {trade}; {outcome}"));
-        }
-        let (id, problem) = match &outcome {
-            NotificationOutcome::UnknownOrder => (None, "the order that it pays does not exist"),
-            NotificationOutcome::Mismatch(id, detail) => (Some(id), detail.as_str()),
-            _ => return Ok(outcome),
-        };
-        if matches!(trade.state, TradeState::Paid | TradeState::Refunded) {
-            let payment = UnmatchedPayment {
-                id: id.cloned(),
-                gateway: gateway.clone(),
-                trade_no: trade_no.clone(),
-                money: trade.money(),
-                problem: problem.to_owned(),
-                went_back: trade.state == TradeState::Refunded || trade.refunded_minor > 0,
-            };
-            if !self.store.record_unmatched(&payment).await? {
-                return Ok(NotificationOutcome::Nothing);
-            }
-            tracing::error!(
-                gateway,
-                trade = trade_no,
-                problem,
-                "a payment cannot be assigned to its order; an operator must decide"
-            );
-        }
-        Ok(outcome)
-    }
-
-    /// Finds the order of a trade, and credits it.
+    /// Finds the orders of a trade, and credits each.
     async fn credit_trade(
         &self,
         client: &GatewayClient,
         notified: &NotifiedTrade,
     ) -> Result<NotificationOutcome, NotificationError> {
-        let gateway = &client.name;
-        let mut orders = self.orders_of(gateway, notified).await?;
-        match (orders.pop(), orders.pop()) {
-            (None, _) => self.credit_unseen_order(client, notified).await,
-            (Some(id), None) => {
-                // Given the gateway's name, `load` returns a payment at that gateway even if the shop has recorded
-                // none.
-                let loaded = self.store.store.load(std::slice::from_ref(&id), Some(gateway)).await?;
-                // If the shop has given the ID to a new order, the load has moved the trade to the earlier one.
-                let is_remote =
-                    matches!(loaded.items.get(&id), Some(ItemReply::Done(order)) if order.revision.is_some());
-                if is_remote && !self.orders_of(gateway, notified).await?.contains(&id) {
-                    return Err(NotificationError::Later(id, "its ID belongs to a new order".to_owned()));
-                }
-                self.credit(client, id, loaded, notified).await
-            }
-            // Only an operator can divide the money between several orders.
-            (Some(id), Some(other)) => {
-                let detail = format!("the trade is on record for several orders, among them {other} and {id}");
-                Ok(NotificationOutcome::Mismatch(id, detail))
+        let arrived = Instant::now();
+
+        let mut outcomes = Vec::new();
+        for id in self.orders_of(&client.name, notified).await? {
+            outcomes.push(self.credit_order(client, id, notified).await);
+        }
+        if outcomes.is_empty() {
+            outcomes.push(self.credit_unseen_order(client, notified).await);
+        }
+
+        for outcome in outcomes.iter().flatten() {
+            if let NotificationOutcome::Credited(id, _) | NotificationOutcome::Mismatch(id, _) = outcome {
+                let (trade_no, trade, outcome) =
+                    (&notified.trade_no, describe_trade(&notified.trade), outcome.describe());
+                client.log_step_at(OrderStep::Notified, arrived, id, &format!("trade {trade_no}: {trade}; {outcome}"));
             }
         }
+        NotificationOutcome::of_all(outcomes)
+    }
+
+    async fn credit_order(
+        &self,
+        client: &GatewayClient,
+        id: OrderId,
+        notified: &NotifiedTrade,
+    ) -> Result<NotificationOutcome, NotificationError> {
+        // Given the gateway's name, `load` returns a payment at that gateway even if the shop has recorded none.
+        let loaded = self.store.store.load(std::slice::from_ref(&id), Some(&client.name)).await?;
+
+        // If the shop has given the ID to a new order, the load has moved the trade to the earlier one.
+        let is_remote = matches!(loaded.items.get(&id), Some(ItemReply::Done(order)) if order.revision.is_some());
+        if is_remote && !self.orders_of(&client.name, notified).await?.contains(&id) {
+            return Err(NotificationError::Later(id, "its ID belongs to a new order".to_owned()));
+        }
+
+        self.credit(client, id, loaded, notified).await
+    }
+
+    /// Has the payment of a trade decided that cannot be credited.
+    async fn reject(
+        &self,
+        client: &GatewayClient,
+        id: Option<OrderId>,
+        notified: &NotifiedTrade,
+        mismatch: Mismatch,
+        problem: &str,
+    ) -> Result<NotificationOutcome, NotificationError> {
+        let is_refunded = notified.trade.state == TradeState::Refunded || notified.trade.refunded_minor > 0;
+        let mismatch = match mismatch {
+            Mismatch::Returned | Mismatch::Outdated => mismatch,
+            _ if is_refunded => Mismatch::Refunded,
+            _ => mismatch,
+        };
+
+        let payment = received(client, id.clone(), notified);
+        let unmatched = UnmatchedPayment { payment, mismatch, problem: problem.to_owned() };
+        if has_money(&notified.trade) && !self.store.record_unmatched(&unmatched).await? {
+            return Ok(NotificationOutcome::Nothing);
+        }
+
+        Ok(id.map_or(NotificationOutcome::UnknownOrder, |id| NotificationOutcome::Mismatch(id, unmatched.problem)))
     }
 
     /// Returns the orders of a trade, by the trade's number or else by its second number `other_no`.
@@ -252,10 +267,9 @@ impl Notifications {
         if may_appear {
             return Err(NotificationError::NotSeenYet(trade_no.clone()));
         }
-        if is_old(trade) || trade.money().is_returned() {
-            return Ok(NotificationOutcome::Nothing);
-        }
-        Ok(NotificationOutcome::UnknownOrder)
+
+        let mismatch = past_payment(trade, false).unwrap_or(Mismatch::UnknownOrder);
+        self.reject(client, None, notified, mismatch, NO_SUCH_ORDER).await
     }
 
     /// Checks a trade against its loaded order. Records the payment if the trade is paid and matches the order.
@@ -264,12 +278,14 @@ impl Notifications {
         client: &GatewayClient,
         id: OrderId,
         mut loaded: Reply<LoadedOrder>,
-        NotifiedTrade { trade_no, trade, .. }: &NotifiedTrade,
+        notified @ NotifiedTrade { trade_no, trade, .. }: &NotifiedTrade,
     ) -> Result<NotificationOutcome, NotificationError> {
         let gateway = &client.name;
         let order = match loaded.items.remove(&id) {
             Some(ItemReply::Done(loaded)) => loaded,
-            Some(ItemReply::Unknown) => return Ok(NotificationOutcome::UnknownOrder),
+            Some(ItemReply::Unknown) => {
+                return self.reject(client, None, notified, Mismatch::UnknownOrder, NO_SUCH_ORDER).await;
+            }
             Some(ItemReply::Refused(detail)) => return Err(NotificationError::Later(id, detail)),
             _ => return Err(NotificationError::Later(id, "it is in use".to_owned())),
         };
@@ -279,15 +295,15 @@ impl Notifications {
         }
         let has_ended = facts.status != OrderStatus::Pending;
         let is_recorded = trades.iter().any(|trade| trade.gateway == *gateway && trade.trade_no == *trade_no);
-        let may_be_deleted = !is_recorded && is_old(trade);
-        // An ended order needs nothing if the money was returned, or if an unknown trade was paid so long ago that its
-        // record may have been deleted.
-        if has_ended && (trade.money().is_returned() || may_be_deleted) {
-            return Ok(NotificationOutcome::Nothing);
+        if has_ended
+            && has_money(trade)
+            && let Some(mismatch) = past_payment(trade, is_recorded)
+        {
+            return self.reject(client, Some(id), notified, mismatch, "").await;
         }
         let expected = match expected_payment(&facts.payments, gateway, trade_no) {
             Ok(expected) => expected,
-            Err(detail) => return Ok(NotificationOutcome::Mismatch(id, detail)),
+            Err(detail) => return self.reject(client, Some(id), notified, Mismatch::Invalid, &detail).await,
         };
         // The payment is on record, so Overdue or the shop has made this refund, and no operator is needed.
         if trade.state == TradeState::Refunded && expected.state == PaymentState::Paid {
@@ -296,7 +312,10 @@ impl Notifications {
         let answer = GatewayAnswer::Trade { trade, after_close: false };
         let receipt = match next_step(&expected, &client.rules, &answer, OffsetDateTime::now_utc()) {
             Step::Conclude(Verdict::Paid(receipt)) => receipt,
-            Step::Conclude(Verdict::Person { detail, .. }) => return Ok(NotificationOutcome::Mismatch(id, detail)),
+            Step::Conclude(Verdict::Person { reason, detail, .. }) => {
+                let mismatch = mismatch_of(reason, &trade.money(), &expected);
+                return self.reject(client, Some(id), notified, mismatch, &detail).await;
+            }
             step => {
                 // The trade is not paid, but it exists or has expired, which the shop may not know.
                 if expected.state == PaymentState::Open && facts.payments.contains(&expected) {
@@ -310,7 +329,7 @@ impl Notifications {
             }
         };
         if let Some(older) = older_payment(&id, &order, &expected, &receipt, loaded.time.now()) {
-            return Ok(NotificationOutcome::Mismatch(id, older.problem));
+            return self.reject(client, Some(id), notified, older.mismatch, &older.problem).await;
         }
         let payment = payment_of(&id, gateway, trade_no, receipt);
         let mut paid = self.store.store.pay(&[payment], &Actor::on_timeout("notification"), None).await?;
@@ -323,8 +342,10 @@ impl Notifications {
                 metrics.revived.inc_by((outcome == PaymentOutcome::Revived).into());
                 Ok(NotificationOutcome::Credited(id, outcome))
             }
-            Some(ItemReply::Unknown) => Ok(NotificationOutcome::UnknownOrder),
-            Some(ItemReply::Refused(detail)) => Err(NotificationError::Later(id, detail)),
+            Some(ItemReply::Unknown) => {
+                self.reject(client, None, notified, Mismatch::UnknownOrder, NO_SUCH_ORDER).await
+            }
+            Some(ItemReply::Refused(detail) | ItemReply::Locked(detail)) => Err(NotificationError::Later(id, detail)),
             _ => Err(NotificationError::Later(id, "another transaction has it locked".to_owned())),
         }
     }
@@ -362,36 +383,4 @@ fn is_of_other_account(notification: &Notification) -> bool {
         Notification::Trades(trades) => trades.iter().any(|notified| notified.trade.discrepancy.is_some()),
         Notification::Refund { .. } | Notification::Other(_) => false,
     }
-}
-
-/// Returns true if the trade was paid so long ago that this cannot be the first notification about it.
-fn is_old(trade: &Trade) -> bool {
-    trade.paid_at.is_some_and(|at| OffsetDateTime::now_utc() - at > FIRST_NOTIFICATION_MAX)
-}
-
-/// Returns true if the trade was recorded as paid before its account was replaced. Its payment keeps the name that the
-/// gateway had then.
-fn is_recorded_before_change(payments: &[PaymentFacts], gateway: &str, trade_no: &str) -> bool {
-    let mut of_trade = payments.iter().filter(|payment| payment.trade_no == trade_no);
-    gateway_of(gateway) != gateway
-        && !of_trade.clone().any(|payment| payment.gateway == gateway)
-        && of_trade.any(|payment| payment.gateway == gateway_of(gateway) && payment.state == PaymentState::Paid)
-}
-
-/// Returns the payment, with its amount, that the order expects from this trade. If the order has only another trade at
-/// this gateway, the same amount is expected, because the shop may have recorded just one of its trades. An error
-/// explains why the order expects no payment there.
-fn expected_payment(payments: &[PaymentFacts], gateway: &str, trade_no: &str) -> Result<PaymentFacts, String> {
-    let at_gateway = || payments.iter().filter(|payment| payment.gateway == gateway);
-    if let Some(payment) = at_gateway().find(|payment| payment.trade_no == trade_no) {
-        return Ok(payment.clone());
-    }
-    // The shop may have begun to use another account a little later than Overdue, or earlier.
-    let at_other_account = payments.iter().filter(|payment| gateway_of(&payment.gateway) == gateway_of(gateway));
-    let similar = at_gateway().chain(at_other_account).next().ok_or_else(|| match payments.first() {
-        Some(payment) => format!("the order is to be paid at {}, not at {gateway}", payment.gateway),
-        None => "the order is not to be paid at a gateway".to_owned(),
-    })?;
-    let (gateway, trade_no) = (gateway.to_owned(), trade_no.to_owned());
-    Ok(PaymentFacts { gateway, trade_no, state: PaymentState::Open, ..similar.clone() })
 }

@@ -2,12 +2,13 @@
 
 use std::time::{Duration, Instant};
 
-use futures_util::future::join_all;
+use futures_util::future::{OptionFuture, join_all};
 use payment::{GatewayFault, Refund, RefundRequest, RefundState};
 use retry::Policy;
 use store::{DueRefund, OrderStep, RefundProgress, RefundStep, Refunds, StoreError};
 use tokio_util::sync::CancellationToken;
 
+use super::payment_follower::PaymentFollower;
 use crate::gateway::gateway_client::CallError;
 use crate::gateway::gateways::Gateways;
 use crate::gateway::refund_calls::{query_refund, request_refund};
@@ -45,11 +46,18 @@ impl Refunder {
         Self { refunds, store, gateways }
     }
 
-    /// Follows refunds until shutdown. If no gateway is configured, it only waits for the shutdown.
+    /// Follows refunds and payments until shutdown. If no gateway is configured, it only waits for the shutdown.
     pub async fn run(self, shutdown: CancellationToken) {
         if self.gateways.is_empty() {
             return shutdown.cancelled().await;
         }
+
+        let follower = PaymentFollower { follow_ups: self.refunds.follow_ups(), store: self.store.clone() };
+        let following = (!self.gateways.settings.is_watching).then(|| shutdown.run_until_cancelled(follower.run()));
+        tokio::join!(self.follow_refunds(&shutdown), OptionFuture::from(following));
+    }
+
+    async fn follow_refunds(&self, shutdown: &CancellationToken) {
         let mut delays = Policy::RECONNECT.delays();
         while !shutdown.is_cancelled() {
             let wait = match self.refunds.claim(&self.gateways.names(), CLAIM_MAX, LEASE).await {
@@ -104,9 +112,7 @@ impl Refunder {
             RefundStep::Query => query_refund(&client, &request, &due.order_id).await,
         };
         let progress = match &answer {
-            Ok(Refund { state: RefundState::NotFound, .. }) if is_kept => RefundProgress::NeedsPerson(
-                "the order is paid with this payment: resolve the refund, or cancel the order and retry it".to_owned(),
-            ),
+            Ok(Refund { state: RefundState::NotFound, .. }) if is_kept => RefundProgress::Kept,
             _ => self.progress(due, answer),
         };
         client.log_step(OrderStep::Refund, &due.order_id, &format!("{refund_no}: {}", describe(due.step, &progress)));
@@ -186,7 +192,8 @@ impl Refunder {
         let (order, refund) = (&due.order_id, &due.refund_no);
         match progress {
             RefundProgress::Succeeded(_) => tracing::info!(%order, refund, "a refund has arrived"),
-            RefundProgress::NeedsPerson(problem) => {
+            RefundProgress::NeedsPerson(_) | RefundProgress::Kept | RefundProgress::Reversed => {
+                let problem = progress.operator_problem();
                 tracing::error!(%order, refund, problem, "a refund needs an operator");
             }
             RefundProgress::Again { problem: Some(problem), wait, .. } => {
@@ -222,7 +229,9 @@ fn describe(step: RefundStep, progress: &RefundProgress) -> String {
     let step = if step == RefundStep::Request { "requested" } else { "queried" };
     match progress {
         RefundProgress::Succeeded(_) => format!("{step}: arrived"),
-        RefundProgress::NeedsPerson(why) => format!("{step}: needs an operator: {why}"),
+        RefundProgress::NeedsPerson(_) | RefundProgress::Kept | RefundProgress::Reversed => {
+            format!("{step}: needs an operator: {}", progress.operator_problem().unwrap_or_default())
+        }
         RefundProgress::Again { problem: Some(problem), .. } => format!("{step}: {problem}"),
         RefundProgress::Again { .. } => format!("{step}: accepted, processing"),
     }

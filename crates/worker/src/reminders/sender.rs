@@ -3,11 +3,13 @@ use std::time::Duration;
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use order::{OrderId, OrderStatus, PaymentFacts, PaymentState, Prepay, TradeState};
 use store::{DueReminder, ItemReply, LoadedOrder, ReminderAction, Reminders, StoreError, load_apart};
+use time::OffsetDateTime;
 use tokio::time::Instant;
 use trace::Throttle;
 
 use crate::gateway::close_protocol::query_trade;
 use crate::gateway::gateways::Gateways;
+use crate::gateway::trade_answer::received;
 use crate::resolve::shared_store::SharedStore;
 
 /// `ReminderSender` publishes due reminders of orders that are neither paid nor being paid.
@@ -107,7 +109,14 @@ impl ReminderSender {
             }
             let answer = tokio::time::timeout_at(until, query_trade(&client, &reminder.id, &trade.trade_no)).await;
             action = action.max(match answer {
-                Ok(Ok(trade)) => action_for(&trade.state),
+                Ok(Ok(reported)) if reported.state == TradeState::Paid => {
+                    // The payment is decided at the deadline, unless its notification arrives before.
+                    let wait = Duration::try_from(reminder.deadline.instant() - OffsetDateTime::now_utc());
+                    let payment = [received(&reminder.id, trade, reported.money())];
+                    let stored = self.store.store.receive_payments(&payment, wait.unwrap_or_default()).await;
+                    if stored.is_ok() { ReminderAction::Skip } else { ReminderAction::Retry }
+                }
+                Ok(Ok(reported)) => action_for(&reported.state),
                 Ok(Err(_)) | Err(_) => ReminderAction::Retry,
             });
         }

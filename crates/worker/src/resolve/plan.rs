@@ -108,11 +108,7 @@ impl PlanRules {
         };
         let answers: Vec<&TradeAnswer> = all_answers.iter().filter(applies).collect();
         let reports: Vec<GatewayReport<'_>> = answers.iter().map(|answer| answer.report()).collect();
-        // If the shop has returned the money of an order that has ended, nobody needs to decide anything.
-        let needs_operator = |payment: &UnmatchedPayment| {
-            !payment.money.is_returned() || facts.is_some_and(|facts| facts.status == OrderStatus::Pending)
-        };
-        plan.unmatched.extend(answers.iter().filter_map(|answer| answer.unmatched_payment()).filter(needs_operator));
+        plan.unmatched.extend(answers.iter().filter_map(|answer| answer.unmatched_payment(facts)));
         let notes = answers.iter().filter_map(|answer| answer.note());
         match (decide(facts, &reports, now), loaded) {
             (Decision::Unknown, _) | (_, None) => plan.end(id, self.unknown_order(order, &reports, now)),

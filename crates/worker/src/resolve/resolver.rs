@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use async_trait::async_trait;
 use futures_util::future::BoxFuture;
 use order::{Attempts, OrderId, ParkReason, TimeoutId};
-use store::{ClosedOrder, ItemReply, PaymentOutcome, Reply, ServerTime, StoreError, UnmatchedPayment};
+use store::{ClosedOrder, ItemReply, OrderStep, PaymentOutcome, Reply, ServerTime, StoreError, UnmatchedPayment};
 
 use self::order_progress::OrderProgress;
 use super::batch_progress::BatchProgress;
@@ -23,6 +23,7 @@ use crate::call::failure_history::Fault;
 use crate::call::isolate_failures::{FailureIsolator, is_about_orders};
 use crate::call::retry_until::{Interrupted, RetryUntil};
 use crate::gateway::gateways::Gateways;
+use crate::gateway::trade_answer::TradeAnswer;
 use crate::outcome::{BatchOutcome, Outcome};
 
 /// `Resolver` settles orders with the order store and their payment gateways.
@@ -95,6 +96,7 @@ impl Resolver {
             let last_time = progress.batch.settled.time;
             let loaded = loads.call(&ids, |id| id, last_time, |part| self.store.store.load(part, None)).await?;
             (progress.batch.settled.time, progress.batch.settled.is_time_exact) = (loaded.time, true);
+            self.log_locked(&loaded);
             let mut plan = self.rules.plan(&progress.due_orders(&loaded), &progress.answers, loaded.time.now());
             for (id, queries) in plan.queries.drain(..) {
                 progress.queries.start(id, queries, loaded.time);
@@ -171,6 +173,11 @@ impl Resolver {
                 if answers.is_empty() {
                     return Ok(false);
                 }
+
+                let received: Vec<_> = answers.iter().filter_map(TradeAnswer::received_payment).collect();
+                let store = || self.store.store.receive_payments(&received, Duration::ZERO);
+                record_or_log(retry_until, "received payments cannot be stored", store).await?;
+
                 progress.take_answers(answers);
                 continue;
             }
@@ -227,16 +234,8 @@ impl Resolver {
         const PROBLEM: &str = "unassigned payments cannot be recorded";
         let mut unrecorded = Vec::new();
         for payment in unmatched {
-            let UnmatchedPayment { id, gateway, trade_no, problem, .. } = payment;
+            let (id, problem) = (&payment.payment.id, &payment.problem);
             let recorded = retry_until.retry(PROBLEM, is_about_orders, || self.store.record_unmatched(payment)).await?;
-            if !matches!(recorded, Ok(false)) {
-                tracing::error!(
-                    gateway,
-                    trade = trade_no,
-                    problem,
-                    "a payment cannot be assigned to its order; an operator must decide"
-                );
-            }
             if let (Err(error), Some(id)) = (recorded, id) {
                 let detail = format!("{problem}; and that cannot be recorded: {error}");
                 let is_temporary = matches!(error, StoreError::Busy(_) | StoreError::Slow(_));
@@ -257,6 +256,7 @@ impl Resolver {
             FailureIsolator::new(&self.store, &self.store.writes, retry_until, "payments cannot be recorded");
         let paid = payments.call(&plan.pay, |payment| &payment.id, time, |part| store.pay(part, by, trace)).await?;
         self.take_closes(Reply { time, ..closed }, progress);
+        self.log_locked(&paid);
         let now = time.now();
         for (id, reply) in paid.items {
             self.gateways.metrics.revived.inc_by((reply == ItemReply::Done(PaymentOutcome::Revived)).into());
@@ -266,6 +266,7 @@ impl Resolver {
     }
 
     fn take_closes(&self, closed: Reply<ClosedOrder>, progress: &mut OrderProgress<'_>) {
+        self.log_locked(&closed);
         let now = closed.time.now();
         for (id, reply) in closed.items {
             if let ItemReply::Done(closed) = &reply {
@@ -289,6 +290,19 @@ impl Resolver {
         }
     }
 
+    fn log_locked<T>(&self, reply: &Reply<T>) {
+        for (id, item) in &reply.items {
+            if let ItemReply::Locked(why) = item {
+                self.log_blocked(id, why);
+            }
+        }
+    }
+
+    /// Records why an order stays open, for `overdue order show` and the console.
+    fn log_blocked(&self, id: &OrderId, why: &str) {
+        self.gateways.step_log().record(OrderStep::Blocked, Instant::now(), "worker", [id.as_str()].into_iter(), why);
+    }
+
     /// Logs the outcomes that an operator may have to act on.
     fn log_outcomes(&self, batch: &BatchProgress<'_, OrderId>) {
         let mut held: HashMap<&str, Vec<&OrderId>> = HashMap::new();
@@ -297,7 +311,7 @@ impl Resolver {
                 Outcome::LatePayment => {
                     tracing::info!(
                         order = %id,
-                        "a payment arrived after its order had ended; `overdue refunds list` shows its refund"
+                        "a payment arrived after its order had ended; `overdue refunds list` shows its outcome"
                     );
                 }
                 Outcome::Retried(why) if self.warnings.lets_through(&why.to_string()).is_some() => {
@@ -307,7 +321,10 @@ impl Resolver {
                         "the payment of an order is not clear yet; its gateway is queried again later"
                     );
                 }
-                Outcome::Held(why) => held.entry(why).or_default().push(id),
+                Outcome::Held(why) => {
+                    self.log_blocked(id, why);
+                    held.entry(why).or_default().push(id);
+                }
                 _ => {}
             }
         }

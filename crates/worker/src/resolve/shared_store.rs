@@ -2,12 +2,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use order::Receipt;
-use store::{OrderStore, Payment, ServerTime, StoreError, UnmatchedPayment};
+use store::{OrderStore, ServerTime, StoreError, UnmatchedPayment};
 
 use crate::call::failure_history::{FailureHistory, Problem, ReadinessCheck};
-use crate::call::isolate_failures::is_about_orders;
-use crate::gateway::trade_answer::payment_of;
 
 /// `SharedStore` is the order store with the failure history of this process, which shows whether a single order or the
 /// database is at fault. All parts that settle orders use copies, which share the history.
@@ -38,27 +35,20 @@ impl SharedStore {
         Some((text, since.elapsed()))
     }
 
-    /// Records money that cannot be credited, unless the shop reports that it has recorded the payment itself. Returns
-    /// true if an operator must decide about the money.
+    /// Decides about a payment that cannot be credited. Returns true, and logs an error, if it needs an operator.
     pub(crate) async fn record_unmatched(&self, unmatched: &UnmatchedPayment) -> Result<bool, StoreError> {
-        if let Some(payment) = payment_of_unmatched(unmatched) {
-            match self.store.is_payment_recorded(&payment).await {
-                Ok(true) => return Ok(false),
-                Err(error) if !is_about_orders(&error) => return Err(error),
-                // Without a clear answer from the shop, an operator decides.
-                Ok(false) | Err(_) => {}
-            }
-        }
-        self.store.record_unmatched_payments(std::slice::from_ref(unmatched)).await.map(|()| true)
-    }
-}
+        let needs_operator = self.store.record_unmatched(unmatched).await?;
 
-/// Returns `None` if the gateway has reported too little about the money.
-fn payment_of_unmatched(unmatched: &UnmatchedPayment) -> Option<Payment> {
-    let UnmatchedPayment { id, gateway, trade_no, money, .. } = unmatched;
-    let (transaction_id, amount) = (money.transaction_id.clone()?, money.amount.clone()?);
-    let receipt = Receipt { transaction_id, paid_at: money.paid_at, amount, combined: false };
-    Some(payment_of(id.as_ref()?, gateway, trade_no, receipt))
+        if needs_operator {
+            tracing::error!(
+                gateway = unmatched.payment.gateway,
+                trade = unmatched.payment.trade_no,
+                problem = unmatched.problem,
+                "a payment cannot be assigned to its order; an operator must decide"
+            );
+        }
+        Ok(needs_operator)
+    }
 }
 
 impl ReadinessCheck for SharedStore {
@@ -66,6 +56,3 @@ impl ReadinessCheck for SharedStore {
         self.store.ready()
     }
 }
-
-#[cfg(test)]
-mod tests;

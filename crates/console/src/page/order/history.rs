@@ -1,7 +1,7 @@
 //! The history on an order's page. It merges the order's timeline (log, refunds, timers), its payments, operators'
 //! actions, parked messages, and the trail: the steps that relay, worker and webhooks have recorded in the step log.
 
-use store::{ActionRow, ParkedEntry, RefundRecord};
+use store::{ActionRow, ParkedEntry};
 use time::OffsetDateTime;
 
 use super::records::OrderRecords;
@@ -29,12 +29,7 @@ pub(super) fn history(records: &OrderRecords, l: &Layout) -> Vec<HistoryEntry> {
             entry.operator.as_ref().map_or_else(|| entry.actor.clone(), |name| format!("{} · {name}", entry.actor));
         let (title, tone) = timeline_title(&entry.what, t);
         let detail = if entry.detail == entry.what { "" } else { &entry.detail };
-        // The timeline calls every end of a refund a success, also if an operator has kept the money.
-        let is_its_end = |refund: &&RefundRecord| entry.what == "refund succeeded" && refund.refund_no == entry.detail;
-        entries.push(match records.refunds.iter().find(is_its_end).and_then(|refund| refund.problem.as_ref()) {
-            Some(how) => HistoryEntry::new(entry.at, t.history_resolved, &format!("{detail}: {how}"), "", "plain"),
-            None => HistoryEntry::new(entry.at, title, detail, &actor, tone),
-        });
+        entries.push(HistoryEntry::new(entry.at, title, detail, &actor, tone));
     }
     // `prepay` is `none` as long as the gateway has not been called to create the trade.
     let payments = records.order.iter().flat_map(|order| &order.payments);
@@ -95,6 +90,7 @@ fn timeline_title<'a>(what: &'a str, t: &Texts) -> (&'a str, &'static str) {
         "closed" => (t.history_closed, "plain"),
         "pending" => (t.history_pending, "plain"),
         "refund recorded" => (t.history_refund_recorded, "warn"),
+        "entry resolved" => (t.history_resolved, "plain"),
         "refund succeeded" => (t.history_refund_succeeded, "good"),
         "trade not found" => (t.history_trade_not_found, "warn"),
         "timer armed" => (t.history_timer_armed, "plain"),
@@ -112,6 +108,7 @@ fn trail_title<'a>(step: &'a str, t: &Texts) -> (&'a str, &'static str) {
         "came" => (t.history_received, "plain"),
         "sent_on" => (t.history_forwarded, "plain"),
         "asked" => (t.history_queried, "plain"),
+        "blocked" => (t.history_blocked, "warn"),
         "notified" => (t.history_notified, "plain"),
         "refund" => (t.history_refund, "plain"),
         "delivered" => (t.history_delivered, "plain"),

@@ -49,9 +49,9 @@ fn is_superseded(refund: &RefundRecord, records: &OrderRecords) -> bool {
     is_resolved(refund) && (pays_order || is_refunded)
 }
 
-/// Returns true if a row has ended without a refund by Overdue. `problem` then describes how.
+/// Returns true if a row has ended without a refund by Overdue.
 fn is_resolved(refund: &RefundRecord) -> bool {
-    refund.state == "succeeded" && refund.problem.is_some()
+    refund.resolution.is_some()
 }
 
 fn is_of(refund: &RefundRecord, payment: &PaymentView) -> bool {

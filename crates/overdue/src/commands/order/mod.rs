@@ -2,15 +2,17 @@
 
 mod close_old;
 mod create;
+mod decide;
+mod open_reasons;
 mod orders;
 mod show;
 
 use clap::Subcommand;
 use order::{Operator, OrderId};
-use shop::PaymentDecision;
 
 use self::close_old::{OldStock, close_old};
 use self::create::{CreateArgs, create};
+use self::decide::{DecideArgs, accept_payment, operator, return_payment};
 use self::orders::Orders;
 use crate::failure::Failure;
 use crate::output::print;
@@ -38,7 +40,7 @@ pub(crate) enum Args {
         id: OrderId,
     },
     /// Accept a payment that needs an operator, for example because of its amount, and mark its order as paid, even
-    /// after the deadline
+    /// after the deadline; if Overdue cannot mark it, the payment is left to the shop
     AcceptPayment {
         #[command(flatten)]
         decision: DecideArgs,
@@ -85,24 +87,6 @@ pub(crate) enum Args {
     },
 }
 
-#[derive(Debug, clap::Args)]
-pub(crate) struct DecideArgs {
-    #[command(flatten)]
-    orders: Orders,
-    /// ID of the order, or the trade number if the order is unknown
-    id: OrderId,
-    /// Transaction ID of the payment, or its number in `overdue refunds list`; required if several payments of the
-    /// order need a decision
-    #[arg(long, value_name = "NUMBER")]
-    payment: Option<String>,
-    /// Reason, which is stored in the log of the order or with the refund
-    #[arg(long, value_name = "TEXT")]
-    reason: String,
-    /// Operator who requested the change: role and name, such as `support:alice`
-    #[arg(long, value_parser = operator, value_name = "ROLE:NAME")]
-    operator: Option<Operator>,
-}
-
 pub(crate) async fn run(args: Args) -> Result<(), Failure> {
     match args {
         Args::Create(args) => create(args).await?,
@@ -116,20 +100,8 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
             shop::cancel(&mut connection, &id).await?;
             print(format_args!("order {id} is cancelled"));
         }
-        Args::AcceptPayment { decision: DecideArgs { orders, id, payment, reason, operator }, amount_minor } => {
-            let decision = PaymentDecision { payment, reason, operator };
-            let (mut connection, id) = orders.connect_for(&id).await?;
-            shop::accept_rest(&mut connection, &id, &decision, amount_minor).await?;
-            print(format_args!("order {id} is paid"));
-        }
-        Args::ReturnPayment(DecideArgs { orders, id, payment, reason, operator }) => {
-            let decision = PaymentDecision { payment, reason, operator };
-            let (mut connection, id) = orders.connect_for(&id).await?;
-            shop::return_payment(&mut connection, &id, &decision).await?;
-            print(format_args!(
-                "the payment of order {id} will be refunded; `overdue refunds list` shows the progress"
-            ));
-        }
+        Args::AcceptPayment { decision, amount_minor } => accept_payment(decision, amount_minor).await?,
+        Args::ReturnPayment(decision) => return_payment(decision).await?,
         Args::Reopen { orders, id, reason, payment_timeout, operator } => {
             let (mut connection, id) = orders.connect_for(&id).await?;
             let order = shop::reopen(&mut connection, &id, payment_timeout.0, &reason, operator.as_ref()).await?;
@@ -142,13 +114,4 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
         Args::Show { database, id, json } => show::show(&database, &id, json).await?,
     }
     Ok(())
-}
-
-fn operator(text: &str) -> Result<Operator, String> {
-    match text.split_once(':') {
-        Some((kind, name)) if !kind.trim().is_empty() && !name.trim().is_empty() => {
-            Ok(Operator { kind: kind.to_owned(), name: name.to_owned() })
-        }
-        _ => Err(format!("{text:?} does not have the form ROLE:NAME, such as support:alice")),
-    }
 }

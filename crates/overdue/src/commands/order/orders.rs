@@ -12,21 +12,29 @@ use crate::settings::{DatabaseSettings, ShopSettings};
 #[derive(Debug, clap::Args)]
 pub(crate) struct Orders {
     #[command(flatten)]
-    database: DatabaseSettings,
+    pub(super) database: DatabaseSettings,
     #[command(flatten)]
     shop: ShopSettings,
 }
 
 impl Orders {
-    /// Connects to Overdue's database. Fails if the orders are in the shop's own service or database, according to the
-    /// settings or to the location that processes have registered.
+    /// Connects to Overdue's database. Fails if the orders are in the shop's own service or database.
     pub(super) async fn connect(&self) -> Result<SqlxConnection, Failure> {
-        let remote = |place: &str| Failure::settings(format!("orders are in {place}: create and change them there"));
-        if let Some(place) = OrderLocation::of(&self.shop)?.shop() {
-            return Err(remote(&place));
-        }
         let connection = servers::migrated_database(&self.database).await?;
-        if are_remote(&self.database).await? { Err(remote("the shop's service or database")) } else { Ok(connection) }
+
+        match self.remote_place().await? {
+            Some(place) => Err(Failure::settings(format!("orders are in {place}: create and change them there"))),
+            None => Ok(connection),
+        }
+    }
+
+    /// Describes the place of remote orders, according to the settings or to the location that processes have
+    /// registered.
+    pub(super) async fn remote_place(&self) -> Result<Option<String>, Failure> {
+        match OrderLocation::of(&self.shop)?.shop() {
+            None if are_remote(&self.database).await? => Ok(Some("the shop's service or database".to_owned())),
+            place => Ok(place),
+        }
     }
 
     /// Connects, and also returns the ID as the table of orders spells it, because a UUID has several spellings.

@@ -1,9 +1,12 @@
 //! `overdue order show`: prints an order with its payments, items and history.
 
-use order::{Deadline, OrderId};
+use database::Client;
+use order::{Deadline, Money, OrderId};
 use serde::Serialize;
 use shop::{OrderError, OrderView, TimelineEntry};
+use store::{OperatorReason, RefundRecord, Refunds};
 
+use super::open_reasons::open_reasons;
 use crate::failure::Failure;
 use crate::order_location::are_remote;
 use crate::output::{escape, print, print_json};
@@ -33,22 +36,45 @@ pub(super) async fn show(database: &DatabaseSettings, id: &OrderId, json: bool) 
     if json {
         print_json(&order)?;
     } else {
-        print_lines(&order);
+        let client = servers::migrated_client(database).await?;
+        let mut notes = payment_lines(&client, &id).await?;
+        if order.order.overdue {
+            notes.extend(open_reasons(&client, &id).await?.iter().map(|reason| format!("open      {reason}")));
+        }
+        print_lines(&order, &notes);
     }
     Ok(())
 }
 
-fn print_lines(OrderWithTimeline { order, timeline }: &OrderWithTimeline) {
+/// Returns the received payments with their outcomes, and advice for those that need an operator.
+async fn payment_lines(client: &Client, id: &OrderId) -> Result<Vec<String>, Failure> {
+    let (mut lines, mut reasons) = (Vec::new(), Vec::<OperatorReason>::new());
+    for payment in store::payments_of_order(client, id).await? {
+        let amount = payment.amount().map_or_else(|| "an unknown amount".to_owned(), |amount| amount.readable());
+        let number = payment.transaction_id.as_ref().unwrap_or(&payment.trade_no);
+        let outcome = payment.outcome.as_deref().unwrap_or("no outcome");
+        let reason = payment.reason.as_ref().map_or(String::new(), |reason| format!(" ({reason})"));
+
+        lines.push(format!("received  {amount} at {} as {number}: {outcome}{reason}", payment.gateway));
+        reasons.extend(payment.reason.and_then(|reason| reason.parse::<OperatorReason>().ok()));
+    }
+
+    let entries = Refunds::new(client.clone()).of_order(id.as_str()).await?;
+    reasons.extend(entries.iter().filter_map(RefundRecord::operator_reason));
+
+    let occurring = OperatorReason::ALL.iter().filter(|reason| reasons.contains(reason));
+    lines.extend(occurring.map(|reason| format!("advice    {}: {}", reason.code(), reason.advice())));
+    Ok(lines)
+}
+
+fn print_lines(OrderWithTimeline { order, timeline }: &OrderWithTimeline, notes: &[String]) {
     // IDs, SKUs and reasons come from other programs.
     let print = |line: std::fmt::Arguments<'_>| print(escape(&line.to_string()));
     print(format_args!("order     {}", order.id));
-    let overdue = if order.overdue {
-        " (past its deadline, closes within two minutes unless it was paid; if not, see `overdue parked list --order`)"
-    } else {
-        ""
-    };
+    let overdue = if order.overdue { " (past its deadline)" } else { "" };
     print(format_args!("status    {}{overdue}", order.status));
-    print(format_args!("amount    {} {} (smallest unit)", order.amount_minor, order.currency));
+    let amount = Money { minor: order.amount_minor, currency: order.currency.clone() };
+    print(format_args!("amount    {}", amount.readable()));
     let deadline =
         if order.has_deadline { Deadline::at(order.payment_deadline).to_string() } else { "none".to_owned() };
     print(format_args!("deadline  {deadline}"));
@@ -61,6 +87,9 @@ fn print_lines(OrderWithTimeline { order, timeline }: &OrderWithTimeline) {
             "trade     {} at {}, prepay {}, {}{refund}",
             payment.trade_no, payment.gateway, payment.prepay, payment.state
         ));
+    }
+    for note in notes {
+        print(format_args!("{note}"));
     }
     for item in &order.items {
         print(format_args!("item      {} x {}", item.quantity, item.sku));

@@ -38,6 +38,7 @@ pub(crate) fn lines(report: &Report) -> Vec<String> {
         return lines;
     }
     section("What would happen at a switch now?", switch(report));
+    section("Which payments would it refund?", refunds(comparison));
     section("What would stop it?", obstacles(report));
     lines.push(match report.obstacles.is_empty() {
         true => "\nnothing speaks against switching over".to_owned(),
@@ -81,6 +82,16 @@ fn closes(comparison: &Comparison) -> Vec<String> {
     answers.push(format!("your own job closed {} of them{}", number(also_closed.count), delays.unwrap_or_default()));
     if closed_first.count > 0 {
         answers.push(format!("your own job closed {} more before Overdue had decided", number(closed_first.count)));
+    }
+    answers
+}
+
+/// Returns the effect of a switch on the payments so far. The decision table refunds none of them.
+fn refunds(comparison: &Comparison) -> Vec<String> {
+    let mut answers = vec!["none that were made before the switch, because you may have compensated them".to_owned()];
+    if comparison.closed_although_paid.count > 0 {
+        let count = orders(comparison.closed_although_paid.count);
+        answers.push(format!("decide yourself about the {count} above that your job closed after the payment"));
     }
     answers
 }

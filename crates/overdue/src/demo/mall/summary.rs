@@ -120,7 +120,7 @@ mod tests {
             },
             trades: trades.into_iter().map(|(number, state)| (number.to_owned(), state)).collect(),
             hooks: HookCounts { received: 1, events: 1, refused: 0 },
-            audit: Audit { clean: true, orders: 6, is_stock_remote: true, checks: Vec::new() },
+            audit: Audit { clean: true, orders: 6, is_stock_remote: true, checks: Vec::new(), balances: Vec::new() },
         }
     }
 

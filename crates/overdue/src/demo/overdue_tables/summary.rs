@@ -95,6 +95,7 @@ mod tests {
             revived: 0,
             hooks: HookCounts { received: 7, events: 7, refused: 0 },
             audit: Audit {
+                balances: Vec::new(),
                 clean: true,
                 orders: 10,
                 is_stock_remote: false,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use order::{OrderId, Receipt, ReportedPayment};
+use order::{OrderId, Receipt};
 
 /// Payment that a gateway has confirmed.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -40,9 +40,12 @@ pub enum PaymentOutcome {
     AlreadyRecorded,
     /// Another payment at a gateway paid the order before, so this one is refunded.
     Duplicate,
-    /// The order was paid before, but no gateway has confirmed that payment. An operator decides which of the two is
-    /// refunded, and finds this one among the refunds.
+    /// The payment is neither certainly the order's nor certainly surplus. An operator finds it among the refunds.
     Disputed,
+    /// The order is still pending at the shop, but its own notification or a retry may change that.
+    Awaited,
+    /// The order stays pending at the shop, which has not recorded the payment.
+    Missed,
     /// The transaction is recorded for another trade, and the gateway does not report that it pays both. An operator
     /// finds it among the refunds.
     Shared,
@@ -62,29 +65,14 @@ impl PaymentOutcome {
             Self::Late => "the order had ended, so the payment is refunded",
             Self::AlreadyRecorded => "the payment was recorded before",
             Self::Duplicate => "the order was paid before, so the payment is refunded",
-            Self::Disputed => "the order was paid in another way, so an operator must decide",
+            Self::Disputed => "the order was paid in another way or had ended, so an operator must decide",
+            Self::Awaited => "the shop has not recorded it yet",
+            Self::Missed => "the shop has missed it",
             Self::Shared => "the transaction is recorded for another trade, so an operator must decide",
             Self::PartlyReturned => "a part of it was refunded by hand, so an operator must decide",
             Self::Unchanged => "the order stayed pending",
         }
     }
-}
-
-/// Money that a gateway has received and that cannot be credited to an order. It is stored for an operator.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct UnmatchedPayment {
-    /// Order for which the money was paid, if there is one.
-    pub id: Option<OrderId>,
-    /// Name of the gateway.
-    pub gateway: String,
-    /// Number of the trade at the gateway.
-    pub trade_no: String,
-    /// Transaction and amount, as the gateway reports them.
-    pub money: ReportedPayment,
-    /// Reason why the money cannot be credited.
-    pub problem: String,
-    /// True if the gateway has refunded some or all of the money.
-    pub went_back: bool,
 }
 
 /// Report of a gateway about a trade that is not paid.

@@ -23,13 +23,12 @@ select wanted.id,
        coalesce(p.trade_no::text, wanted.id) as trade_no,
        coalesce(p.prepay::text, 'attempted') as prepay,
        case when p.order_id is not null then p.seen_at is not null end as is_trade_seen,
-       -- A refunded payment cannot pay an order that is pending again. Rows of `refunds` with the numbers `unplaced-…` and `shared-…` are
-       -- cases for an operator, and no refunds.
+       -- A refunded payment cannot pay an order that is pending again.
        case
            when o.status::text = 'pending' and p.state = 'paid' and exists (
                select from refunds r
                where r.order_id = p.order_id and r.gateway = p.gateway and r.transaction_id = p.transaction_id and r.state <> 'needs_person'
-                 and r.refund_no not like 'unplaced-%' and r.refund_no not like 'shared-%' offset 0)
+                 and r.kind in ('refund', 'disputed') and r.resolution is distinct from 'accepted' offset 0)
                then 'closed'
            else coalesce(p.state::text, 'open')
        end as trade_state,
@@ -41,7 +40,13 @@ select wanted.id,
        case when p.payable_until is not null
            then greatest(least(p.payable_until, '9000-01-01Z'), '2000-01-01Z')
        end as payable_until,
-       case when o.id is null then 0 else o.amount_minor::bigint end as amount_minor,
+       -- A trade of several orders is for their sum.
+       case
+           when o.id is null then 0
+           when p.gateway <> 'none' then o.amount_minor::bigint
+               + (select coalesce(others_minor, 0) from overdue_joint_amount(wanted.id, p.gateway, p.trade_no, o.currency::text))
+           else o.amount_minor::bigint
+       end as amount_minor,
        case when o.id is null then '' else o.currency::text end as currency,
        case when o.id is null then
            coalesce(p.gateway <> 'none' and p.created_at < clock_timestamp() - interval '10 seconds', false)

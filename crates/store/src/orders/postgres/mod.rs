@@ -5,7 +5,7 @@
 //! | `load` | loading orders with their payments |
 //! | `locks` | transactions that lock their orders |
 //! | `settle` | closing orders, recording payments |
-//! | `payments` | reports about unpaid trades and unmatched money |
+//! | `payments` | received payments, unpaid trades and unmatched money |
 //! | `remote` | rows about orders in the shop's own tables or service |
 
 mod early_timeouts;
@@ -20,6 +20,7 @@ mod uuid_spellings;
 
 use std::collections::HashSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use database::{Client, ServerTime};
@@ -27,7 +28,7 @@ use order::OrderId;
 use trace::TraceParent;
 
 use self::locks::{LOCK_ORDERS, OrderLocks};
-use self::payments::{IS_PAYMENT_RECORDED, open_payments, trade_notes, unmatched_payments};
+use self::payments::{open_payments, received_payments, trade_notes, unmatched_payments};
 pub(crate) use self::remote::pending_orders;
 pub use self::remote::{
     Attempt, BegunClose, BegunCloses, CopiedOrder, PendingOrder, RemoteOrder, RemoteOrderTable, RemotePayment,
@@ -38,7 +39,7 @@ use self::uuid_spellings::UuidSpellings;
 use crate::sql::DatabaseClock;
 use crate::{
     Actor, CloseRequest, ClosedOrder, EarlyTimeout, ItemReply, LoadedOrder, OrderStore, OverduePage, PageRequest,
-    Payment, PaymentOutcome, StoreError, StoreResult, TradeNote, UnmatchedPayment,
+    Payment, PaymentOutcome, ReceivedPayment, StoreError, StoreResult, TradeNote, UnmatchedPayment,
 };
 
 /// Order store in PostgreSQL: Overdue's own tables, or views over those of a shop.
@@ -60,7 +61,7 @@ impl PostgresStore {
     /// As [`PostgresStore::new`], for a caller that does not retry. A change of orders fails with [`StoreError::Slow`]
     /// after this time instead of half a second.
     #[must_use]
-    pub fn with_time_limit(client: Client, limit: std::time::Duration) -> Self {
+    pub fn with_time_limit(client: Client, limit: Duration) -> Self {
         let clock = DatabaseClock::default();
         let locks = Arc::new(OrderLocks::new(client.clone(), clock.clone(), limit));
         Self { client, clock, locks, spellings: Arc::default() }
@@ -84,6 +85,10 @@ impl PostgresStore {
     /// Returns the reason why this user could not close or pay orders, such as a missing right. Changes nothing.
     pub async fn closing_problem(&self) -> Result<Option<String>, StoreError> {
         ready::closing_problem(&self.client).await
+    }
+
+    fn with_stored_id(&self, payment: &ReceivedPayment) -> ReceivedPayment {
+        ReceivedPayment { id: payment.id.as_ref().map(|id| self.stored_id(id)), ..payment.clone() }
     }
 }
 
@@ -176,17 +181,18 @@ impl OrderStore for PostgresStore {
         trade_notes::record(&self.client, &notes.collect::<Vec<_>>()).await
     }
 
-    async fn record_unmatched_payments(&self, payments: &[UnmatchedPayment]) -> Result<(), StoreError> {
-        let payments = payments.iter().cloned().map(|payment| UnmatchedPayment {
-            id: payment.id.as_ref().map(|id| self.spellings.stored_id(id)),
-            ..payment
-        });
-        unmatched_payments::record(&self.client, &payments.collect::<Vec<_>>()).await
+    async fn receive_payments(&self, payments: &[ReceivedPayment], wait: Duration) -> Result<(), StoreError> {
+        if payments.is_empty() {
+            return Ok(());
+        }
+
+        let payments: Vec<_> = payments.iter().map(|payment| self.with_stored_id(payment)).collect();
+        received_payments::record(&self.client, &payments, wait).await
     }
 
-    async fn is_payment_recorded(&self, payment: &Payment) -> Result<bool, StoreError> {
-        let (id, transaction) = (self.spellings.stored_id(&payment.id), &payment.receipt.transaction_id);
-        Ok(self.client.query_value(IS_PAYMENT_RECORDED, &[&id.as_str(), transaction, &payment.gateway]).await?)
+    async fn record_unmatched(&self, unmatched: &UnmatchedPayment) -> Result<bool, StoreError> {
+        let unmatched = UnmatchedPayment { payment: self.with_stored_id(&unmatched.payment), ..unmatched.clone() };
+        unmatched_payments::record(&self.client, &[unmatched]).await
     }
 
     async fn ready(&self) -> Result<ServerTime, StoreError> {

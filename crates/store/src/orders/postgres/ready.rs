@@ -1,11 +1,13 @@
 //! Readiness of the order store: checks that the statements for loading, closing and paying work with this schema and
 //! this user, without changing an order.
 
+use std::time::Duration;
+
 use database::{Client, ServerTime};
 
 use super::load;
 use super::locks::OrderLocks;
-use super::payments::{trade_notes, unmatched_payments};
+use super::payments::{received_payments, trade_notes, unmatched_payments};
 use super::settle::{close, pay};
 use crate::orders::unfit_columns;
 use crate::sql::{DatabaseClock, arguments};
@@ -25,6 +27,7 @@ pub(super) async fn ready(
         locks.dry_run(close::CLOSE, &close::columns(&by, None, false)(&[])).await.map_err(StoreError::from)?;
         locks.dry_run(pay::PAY, &pay::columns(&by, None)(&[])).await.map_err(StoreError::from)?;
         trade_notes::record(client, &[]).await?;
+        received_payments::record(client, &[], Duration::ZERO).await?;
         unmatched_payments::record(client, &[]).await?;
         clock.query(client).await
     };

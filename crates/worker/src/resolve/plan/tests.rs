@@ -319,7 +319,10 @@ fn money_that_cannot_be_credited_is_recorded_for_every_status_of_the_order() {
         let answer = answer(&facts, Verdict::Person { reason, detail: "too little".to_owned(), money });
         let plan = plan_of(OrderSource::GatewayQueue, facts, answer);
         let [unmatched] = plan.unmatched.as_slice() else { panic!("{plan:?}") };
-        assert_eq!((unmatched.problem.as_str(), unmatched.money.said.as_slice()), ("too little", b"signed".as_slice()));
+        assert_eq!(
+            (unmatched.problem.as_str(), unmatched.payment.money.said.as_slice()),
+            ("too little", b"signed".as_slice())
+        );
         let parked = matches!(ended(&plan), Outcome::Parked { .. });
         assert_eq!(parked, status == OrderStatus::Pending, "{status}: an ended order is not parked");
         assert_eq!(plan.notes.len(), usize::from(!parked), "the trade is not queried again");

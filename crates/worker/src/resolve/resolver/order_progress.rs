@@ -129,7 +129,11 @@ fn outcome_of_payment(outcome: PaymentOutcome) -> Option<Outcome> {
             let detail = "a part of the payment was refunded at the gateway, but not by Overdue".to_owned();
             Some(Outcome::Parked { reason: ParkReason::RefundedAtGateway, detail })
         }
-        PaymentOutcome::Unchanged => None,
+        PaymentOutcome::Missed => {
+            let detail = "the gateway has received its payment, but the shop has not recorded it".to_owned();
+            Some(Outcome::Parked { reason: ParkReason::PaymentMismatch, detail })
+        }
+        PaymentOutcome::Unchanged | PaymentOutcome::Awaited => None,
     }
 }
 

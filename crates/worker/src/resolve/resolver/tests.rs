@@ -191,8 +191,8 @@ impl OrderStore for RacingStore {
         self.store.record_trade_notes(notes).await
     }
 
-    async fn record_unmatched_payments(&self, money: &[store::UnmatchedPayment]) -> Result<(), store::StoreError> {
-        self.store.record_unmatched_payments(money).await
+    async fn record_unmatched(&self, money: &store::UnmatchedPayment) -> Result<bool, store::StoreError> {
+        self.store.record_unmatched(money).await
     }
 }
 

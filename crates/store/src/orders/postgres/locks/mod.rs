@@ -11,10 +11,10 @@ use std::collections::HashSet;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
-use database::{Client, ClientWrapper, ServerTime};
-use futures_util::future::{join, join5};
+use database::{Client, ServerTime};
+use futures_util::future::{join, join4};
 use order::OrderId;
-use tokio_postgres::{Error, Row, Statement};
+use tokio_postgres::{Error, Row};
 
 use self::held_rows::{HeldRow, HeldRows};
 use self::pipelined_transaction::{COMMIT, PipelinedTransaction, begin};
@@ -48,15 +48,10 @@ pub(super) struct OrderLocks {
     doublings: AtomicU32,
 }
 
-/// Preparatory statement: its SQL, and the function that makes its arguments. It runs in the transaction of a call,
-/// after the orders are locked and before the call's main statement.
-pub(crate) type FirstStatement<T> = (&'static str, fn(&[T]) -> Columns<'_>);
-
 /// Statement of a call, with the functions that apply it to any subset of the call's items. An item is a request about
 /// one order, such as a close or a payment.
 struct Call<'a, T, C> {
     id: fn(&T) -> &OrderId,
-    first: Option<FirstStatement<T>>,
     statement: &'a str,
     /// Returns the arguments of the statement for some items.
     columns: C,
@@ -98,22 +93,10 @@ impl OrderLocks {
         statement: &str,
         columns: impl Fn(&[T]) -> Columns<'_>,
     ) -> Result<Locked, StoreError> {
-        self.run_after(None, items, id, statement, columns).await
-    }
-
-    /// As [`OrderLocks::run`], after another statement in the same transaction.
-    pub(super) async fn run_after<T: Clone>(
-        &self,
-        first: Option<FirstStatement<T>>,
-        items: &[T],
-        id: fn(&T) -> &OrderId,
-        statement: &str,
-        columns: impl Fn(&[T]) -> Columns<'_>,
-    ) -> Result<Locked, StoreError> {
         if items.is_empty() {
             return Ok(Locked { rows: Vec::new(), held: Vec::new(), time: self.clock.latest() });
         }
-        let call = Call { id, first, statement, columns, time_limit: self.time_limit(items.len()) };
+        let call = Call { id, statement, columns, time_limit: self.time_limit(items.len()) };
         let held_for_long = self.held_rows.recent();
         // While rows are known to be held for long, the attempt that waits is skipped, as if its lock had timed out.
         let mut result = Err(Failure::Locked(String::new()));
@@ -158,13 +141,11 @@ impl OrderLocks {
         let rows = self.client.within(async |client| {
             let lock = client.prepare_cached(LOCK_ORDERS).await?;
             let statement = client.prepare_cached(call.statement).await?;
-            let first = call.prepare_first(client, items).await?;
             let transaction = PipelinedTransaction::new(client);
             let (begin, arguments) = (begin(call.time_limit, None), arguments(&columns));
-            let (begun, locked, first, rows, committed) = join5(
+            let (begun, locked, rows, committed) = join4(
                 client.batch_execute(&begin),
                 client.execute(&lock, &[&ids]),
-                execute(client, first),
                 client.query(&statement, &arguments),
                 client.batch_execute(COMMIT),
             )
@@ -172,7 +153,6 @@ impl OrderLocks {
             // The first error has the cause, because the server refuses all statements after it.
             begun?;
             locked?;
-            first?;
             let rows = rows?;
             committed?;
             transaction.committed();
@@ -241,7 +221,6 @@ impl OrderLocks {
             if free.is_empty() {
                 return Ok(Vec::new());
             }
-            execute(client, call.prepare_first(client, &free).await?).await?;
             let columns = (call.columns)(&free);
             let arguments = arguments(&columns);
             let (rows, committed) = join(client.query(&statement, &arguments), client.batch_execute(COMMIT)).await;
@@ -275,20 +254,6 @@ impl<T, C> Call<'_, T, C> {
     fn ids<'i>(&self, items: &'i [T]) -> Vec<&'i str> {
         items.iter().map(|item| (self.id)(item).as_str()).collect()
     }
-
-    async fn prepare_first<'i>(
-        &self,
-        client: &ClientWrapper,
-        items: &'i [T],
-    ) -> Result<Option<(Statement, Columns<'i>)>, Error> {
-        let Some((statement, columns)) = self.first else { return Ok(None) };
-        Ok(Some((client.prepare_cached(statement).await?, columns(items))))
-    }
-}
-
-async fn execute(client: &ClientWrapper, statement: Option<(Statement, Columns<'_>)>) -> Result<(), Error> {
-    let Some((statement, columns)) = statement else { return Ok(()) };
-    client.execute(&statement, &arguments(&columns)).await.map(drop)
 }
 
 /// Returns the reply for an order that another transaction holds, or whose stock it holds.

@@ -44,7 +44,8 @@ set state = case
         -- The deadline was moved since the first report.
         when excluded.not_found_at is not null and exists (
             select from orders o
-            where o.id = payments.order_id collate "default" and o.status::text = 'pending' and payments.not_found_at < o.payment_deadline)
+            where o.id = (select payments.order_id collate "default") and o.status::text = 'pending'
+              and payments.not_found_at < o.payment_deadline)
             then excluded.not_found_at
         else coalesce(payments.not_found_at, excluded.not_found_at)
     end,
@@ -54,7 +55,7 @@ set state = case
     -- that deadline has moved or the order has ended long before it.
     ask_at = case
         when excluded.prepay = 'none' and excluded.not_found_at is not null then clock_timestamp() + $6 * interval '1 second'
-        when exists (select from orders o where o.id = payments.order_id collate "default" and o.status::text = 'pending')
+        when exists (select from orders o where o.id = (select payments.order_id collate "default") and o.status::text = 'pending')
             then least(payments.ask_at, clock_timestamp() + interval '1 minute')
         else least(payments.ask_at, overdue_next_query(payments.created_at))
     end

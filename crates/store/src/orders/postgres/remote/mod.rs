@@ -26,10 +26,11 @@ pub use self::shop_search::{PendingOrder, SearchState, ShopOutage, ShopSearch};
 pub use self::sightings::{Sighting, SightingContext, Sightings};
 use self::upsert_columns::{ORDERS_MAX, UPSERT, UpsertColumns};
 use super::PostgresStore;
-use super::locks::FirstStatement;
 use super::settle::{REFUNDED_OR_SHARED, close, pay};
 use crate::sql::order_ids;
-use crate::{Actor, CloseRequest, ClosedOrder, OrderStore as _, Payment, PaymentOutcome, StoreError, StoreResult};
+use crate::{
+    Actor, CloseRequest, ClosedOrder, OrderStore as _, Payment, PaymentOutcome, ShopView, StoreError, StoreResult,
+};
 
 /// Table of the rows about remote orders.
 #[derive(Clone)]
@@ -101,28 +102,24 @@ impl RemoteOrderTable {
         self.change_statuses(orders, reason).await
     }
 
-    /// Records payments. Each comes with the status that its order had in the shop when the payment arrived: pending
-    /// (the payment pays the order), cancelled (the payment is late) or paid (another payment came first). The row gets
-    /// that status in the same transaction, because otherwise another process could record a close in between, and the
-    /// payment would be refunded as late.
+    /// Decides about payments, each with the shop's view of its order, which takes precedence over the row's status.
     pub async fn record_payments(
         &self,
-        payments: &[(&Payment, OrderStatus)],
+        payments: &[(&Payment, ShopView)],
         by: &Actor,
         trace: Option<&TraceParent>,
     ) -> StoreResult<PaymentOutcome> {
-        let statuses: FirstStatement<(&Payment, OrderStatus)> = (SET_STATUSES, |payments| {
-            vec![
-                Box::new(payments.iter().map(|(payment, _)| payment.id.as_str()).collect::<Vec<_>>()),
-                Box::new(payments.iter().map(|(_, status)| status.as_str()).collect::<Vec<_>>()),
-                Box::new("status reported by the shop"),
-                Box::new(payments.iter().map(|(payment, _)| &payment.receipt.transaction_id).collect::<Vec<_>>()),
-                Box::new(vec![None::<&str>; payments.len()]),
-            ]
-        });
-        let columns = pay::columns_of(by, trace, |(payment, _): &(&Payment, OrderStatus)| payment);
-        let paid = self.store.locks.run_after(Some(statuses), payments, |(payment, _)| &payment.id, pay::PAY, columns);
-        pay::reply(paid.await?)
+        let columns = pay::columns_of(by, trace, |(payment, view): &(&Payment, ShopView)| (payment, Some(view)));
+        pay::reply(self.store.locks.run(payments, |(payment, _)| &payment.id, pay::PAY, columns).await?)
+    }
+
+    /// Stores trades of pending orders, each as order, gateway and number, unless they are stored already.
+    pub async fn remember_trades(&self, trades: &[(OrderId, String, String)]) -> Result<(), StoreError> {
+        let ids: Vec<&str> = trades.iter().map(|(id, ..)| id.as_str()).collect();
+        let gateways: Vec<&String> = trades.iter().map(|(_, gateway, _)| gateway).collect();
+        let trade_nos: Vec<&String> = trades.iter().map(|(.., trade_no)| trade_no).collect();
+
+        self.execute(include_str!("remember_trades.sql"), &[&ids, &gateways, &trade_nos]).await
     }
 
     /// Runs the statement of `set_statuses`, even without orders, so that `ready` can test it.
@@ -134,8 +131,7 @@ impl RemoteOrderTable {
         let ids: Vec<&str> = orders.iter().map(|(id, ..)| id.as_str()).collect();
         let expected: Vec<&str> = orders.iter().map(|(_, from, _)| from.as_str()).collect();
         let statuses: Vec<&str> = orders.iter().map(|(.., to)| to.as_str()).collect();
-        let transactions = vec![None::<&str>; orders.len()];
-        self.execute(SET_STATUSES, &[&ids, &statuses, &reason, &transactions, &expected]).await
+        self.execute(SET_STATUSES, &[&ids, &statuses, &reason, &expected]).await
     }
 
     /// Returns the orders of those payments whose transaction is refunded or pays another trade. Such a payment does
@@ -164,21 +160,6 @@ impl RemoteOrderTable {
         let recorded: HashSet<String> = rows.iter().map(|row| row.try_get("key")).collect::<Result<_, _>>()?;
         let requests = requests.iter().zip(&keys).filter(|(_, key)| recorded.contains(*key));
         Ok(requests.map(|(request, _)| request.id.clone()).collect())
-    }
-
-    /// Records payments that the shop had recorded before it ended their orders. The shop refunds them itself.
-    pub async fn record_paid_then_cancelled(&self, payments: &[&Payment]) -> Result<(), StoreError> {
-        if payments.is_empty() {
-            return Ok(());
-        }
-        let texts = |of: fn(&Payment) -> &str| payments.iter().map(|payment| of(payment)).collect::<Vec<&str>>();
-        let (ids, gateways) = (texts(|payment| payment.id.as_str()), texts(|payment| &payment.gateway));
-        let (trade_nos, transactions) =
-            (texts(|payment| &payment.trade_no), texts(|payment| &payment.receipt.transaction_id));
-        let paid_at: Vec<Option<OffsetDateTime>> = payments.iter().map(|payment| payment.receipt.paid_at).collect();
-        let combined: Vec<bool> = payments.iter().map(|payment| payment.receipt.combined).collect();
-        let columns: Arguments<'_> = &[&ids, &gateways, &trade_nos, &transactions, &paid_at, &combined];
-        self.execute(include_str!("record_paid_then_cancelled.sql"), columns).await
     }
 
     /// Writes the event `payment.unrecorded` for payments that a gateway has received and the shop has not recorded.
@@ -214,6 +195,12 @@ impl RemoteOrderTable {
             paid.extend(OrderId::new(row.try_get("id")?).ok().map(|id| (id, transaction)));
         }
         Ok(paid)
+    }
+
+    /// Returns true if the row of an order is paid, and no payment is known for it.
+    pub async fn lacks_transaction(&self, id: &OrderId) -> Result<bool, StoreError> {
+        let find = "select exists (select from orders where id = $1 and status = 'paid' and transaction_id is null)";
+        Ok(self.store.client.query_value(find, &[&id.as_str()]).await?)
     }
 
     /// Checks that rows can be written, as far as that does not depend on single orders.

@@ -56,7 +56,7 @@ ended as (
                     select from refunds r
                     where r.order_id = p.order_id and r.gateway = p.gateway and r.transaction_id = p.transaction_id
                       and r.state <> 'needs_person'
-                      and r.refund_no not like 'unplaced-%' and r.refund_no not like 'shared-%' offset 0))
+                      and r.kind in ('refund', 'disputed') and r.resolution is distinct from 'accepted' offset 0))
                 and p.gateway || chr(31) || p.trade_no || chr(31) || p.prepay
                     <> all (string_to_array(coalesce(request.unpayable, ''), chr(30)))
               offset 0)

@@ -8,24 +8,27 @@ use trace::TraceParent;
 
 use crate::orders::postgres::locks::{Locked, locked};
 use crate::sql::Columns;
-use crate::{Actor, ItemReply, Payment, PaymentOutcome, Reply, StoreError, StoreResult};
+use crate::{Actor, ItemReply, Payment, PaymentOutcome, Reply, ShopView, StoreError, StoreResult};
 
 pub(crate) const PAY: &str = include_str!("record_payments.sql");
 
 /// Returns a function that makes the arguments of [`PAY`] for some payments.
 pub(crate) fn columns(by: &Actor, trace: Option<&TraceParent>) -> impl Fn(&[Payment]) -> Columns<'_> {
-    columns_of(by, trace, |payment| payment)
+    columns_of(by, trace, |payment| (payment, None))
 }
 
-/// As [`columns`], for items that have a payment each.
+/// As [`columns`], for items that have a payment each, and for remote orders the shop's view of it.
 pub(crate) fn columns_of<T>(
     by: &Actor,
     trace: Option<&TraceParent>,
-    payment: fn(&T) -> &Payment,
+    parts: fn(&T) -> (&Payment, Option<&ShopView>),
 ) -> impl Fn(&[T]) -> Columns<'_> {
     let (by, trace) = (by.name.clone(), trace.map(|trace| trace.as_str().to_owned()));
     move |items: &[T]| {
-        let payments = || items.iter().map(payment);
+        let payments = || items.iter().map(|item| parts(item).0);
+        let of_shop = |of: fn(&ShopView) -> Option<&str>| {
+            Box::new(items.iter().map(|item| parts(item).1.and_then(of)).collect::<Vec<_>>())
+        };
         let texts = |of: fn(&Payment) -> &str| Box::new(payments().map(of).collect::<Vec<&str>>());
         vec![
             texts(|payment| payment.id.as_str()),
@@ -40,6 +43,9 @@ pub(crate) fn columns_of<T>(
             Box::new(by.clone()),
             Box::new(trace.clone()),
             Box::new(payments().map(|payment| payment.receipt.combined).collect::<Vec<bool>>()),
+            of_shop(|view| Some(view.status.as_str())),
+            of_shop(|view| Some(view.record.code())),
+            of_shop(|view| view.record.detail()),
         ]
     }
 }
@@ -53,10 +59,12 @@ pub(crate) fn reply(Locked { rows, held, time }: Locked) -> StoreResult<PaymentO
             "revived" => PaymentOutcome::Revived,
             "late" => PaymentOutcome::Late,
             "already" => PaymentOutcome::AlreadyRecorded,
-            "twice" => PaymentOutcome::Duplicate,
+            "second_payment" => PaymentOutcome::Duplicate,
             "disputed" => PaymentOutcome::Disputed,
             "shared" => PaymentOutcome::Shared,
-            "returned" => PaymentOutcome::PartlyReturned,
+            "refunded" => PaymentOutcome::PartlyReturned,
+            "awaited" => PaymentOutcome::Awaited,
+            "missed" => PaymentOutcome::Missed,
             "unchanged" => PaymentOutcome::Unchanged,
             other => return Err(StoreError::Refused(format!("{other:?} is not an outcome of a payment"))),
         };

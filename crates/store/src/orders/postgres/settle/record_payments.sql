@@ -1,6 +1,7 @@
--- Records payments that gateways have confirmed: pays or revives their orders, with stock, log and events, and requests refunds of the
--- others. Returns the outcome per order, or a row without an ID if the clocks differ. locks/lock_orders.sql has locked the orders in the
--- same transaction.
+-- Decides about payments that gateways have confirmed. The statement gathers the facts, looks them up in the decision table
+-- (migrations/functions/payment_outcomes.sql), and carries out the result: it pays or revives the order, with stock, log and events,
+-- requests a refund, or creates an entry for an operator. Returns the result per order, or a row without an ID if the clocks differ.
+-- locks/lock_orders.sql has locked the orders in the same transaction.
 --
 -- $1  text[]         order IDs, each once
 -- $2  text[]         transaction IDs
@@ -14,6 +15,9 @@
 -- $10 text           actor
 -- $11 text           trace, or null
 -- $12 boolean[]      true if the transaction pays several trades
+-- $13 text[]         statuses of remote orders at the shop; null for other orders, as are the next two
+-- $14 text[]         payment that the shop has recorded, as `ShopRecord` names it
+-- $15 text[]         trade number or transaction of that payment; for a pending order, the reason why the shop has recorded none
 
 -- The database's clock is read once, because it may be set at any moment. Nothing is changed unless it agrees with the clock of the
 -- process, which pipelined_transaction.rs has set. Without that setting, as in psql, it counts as agreeing.
@@ -25,29 +29,21 @@ with clock as materialized (
 payment as (
     select *
     from unnest($1::text[], $2::text[], $3::timestamptz[], $4::text[], $5::text[], $6::text[], $7::bigint[], $8::text[], $9::text[],
-                $12::boolean[])
-        as payment (id, transaction_id, paid_at, key, gateway, trade_no, amount_minor, currency, refund_no, combined)
+                $12::boolean[], $13::text[], $14::text[], $15::text[])
+        as payment (id, transaction_id, paid_at, key, gateway, trade_no, amount_minor, currency, refund_no, is_combined,
+                    shop_status, shop_record, shop_detail)
     where (select agrees from clock)
 ),
--- Each payment is joined with its order, and with the other uses of its transaction. The function `overdue_transaction_use` returns these:
--- `is_counted` (it is recorded for another trade of the same order), `other_order` (an order that it pays already), `is_refunded` and
--- `is_partly_returned`. `is_older` is true if the payment was made before the order was created, or before the time up to which old records
--- were deleted.
+-- Each payment with its order, and with the other uses of its transaction, which `overdue_transaction_use` describes.
 found as materialized (
-    select payment.*, uses.*, o.status, o.transaction_id as order_transaction_id, o.paid_at as order_paid_at,
-           coalesce(payment.paid_at < greatest(o.created_at - interval '5 seconds',
-               (select pruned_before from order_policy where is_only)), false) as is_older,
-           payment.paid_at < o.created_at - interval '5 seconds' as is_older_than_order,
-           -- Transaction of another payment that the order keeps: the one with which it was marked as paid or, if it
-           -- was marked without a transaction, the first that is not refunded.
-           (select p.transaction_id from payments p
-            where p.order_id = payment.id and p.state = 'paid' and (p.gateway, p.trade_no) <> (payment.gateway, payment.trade_no)
-              and (p.transaction_id = o.transaction_id
-                   or (o.transaction_id is null and not exists (
-                       select from refunds r
-                       where r.order_id = p.order_id and r.gateway = p.gateway and r.transaction_id = p.transaction_id
-                         and r.refund_no not like 'unplaced-%' and r.refund_no not like 'shared-%' offset 0)))
-            limit 1) as kept,
+    select payment.*, uses.*, joint.is_joint, payment.is_combined or joint.is_joint as combined, shop_status is not null as is_remote,
+           o.status::text as status, o.transaction_id::text collate "default" as order_transaction_id, o.paid_at as order_paid_at,
+           o.created_at, o.payment_deadline,
+           case when joint.is_joint then o.amount_minor::bigint else payment.amount_minor end as share_minor,
+           coalesce((select m.received_at from received_payments m
+                     where (m.trade_no, m.gateway, m.transaction_id)
+                         = (payment.trade_no, split_part(payment.gateway, '@', 1), payment.transaction_id)),
+                    (select now from clock)) as received_at,
            exists (select from payments p
                    where p.order_id = payment.id and p.gateway = payment.gateway and p.trade_no = payment.trade_no
                      and p.transaction_id = payment.transaction_id offset 0) as is_recorded,
@@ -55,67 +51,151 @@ found as materialized (
            case when count(*) over (partition by payment.id collate "C") > 1
                then overdue_refuse_copy('orders', payment.id) else true end as is_unique
     from payment
-    cross join overdue_transaction_use(payment.id, payment.gateway, payment.trade_no, payment.transaction_id, payment.combined) uses
     join orders o on o.id = payment.id
+    cross join lateral (select (o.amount_minor + others_minor = payment.amount_minor) is true as is_joint
+                        from overdue_joint_amount(payment.id, payment.gateway, payment.trade_no, payment.currency)) joint
+    cross join overdue_transaction_use(payment.id, payment.gateway, payment.trade_no, payment.transaction_id,
+                                       payment.is_combined or joint.is_joint) uses
 ),
--- Each payment gets a verdict, which selects what the parts below do with it:
--- due: the order is pending, so the payment pays it.
--- late: the order was closed or cancelled before, so the money is refunded.
--- revived: as late, but the order accepts late payments and its stock is available, so the payment pays it.
--- older: as late, twice or disputed, but the payment was made before the order was created. It may be that of an order of the same number,
--- such as one of production if this is staging, so an operator decides. The same holds if the records of that time were deleted.
--- twice: another payment that a gateway has confirmed paid the order before, so this one is refunded.
--- disputed: the order was paid before, but no gateway has confirmed that payment. An operator decides, because the shop
--- may have recorded this same payment under a number of its own, and a refund would return the only one.
--- shared: the transaction pays another trade. An operator decides.
--- returned: a part of the payment was refunded by hand. It waits for an operator, who may accept the rest.
--- already: the same payment is recorded or refunded. If the order was paid with it and cancelled later, the shop returns the
--- money.
--- An order that was marked as paid without a transaction was paid by the first payment that was made before. The clocks of
--- shop and gateway may differ by five minutes, as everywhere.
-classified as materialized (
-    select found.*,
-           case
-               when is_refunded then 'already'
-               when other_order is not null then 'shared'
-               when is_partly_returned and not is_recorded then 'returned'
-               when status = 'pending' then 'due'
-               when is_recorded then 'already'
-               when status in ('closed', 'cancelled') then case when is_older then 'older' else 'late' end
-               when is_counted then 'already'
-               when kept is not null and not combined then case when is_older then 'older' else 'twice' end
-               when coalesce(order_transaction_id, kept) = transaction_id then 'already'
-               when order_transaction_id is null and kept is null
-                 and (paid_at is null or paid_at <= order_paid_at + interval '5 minutes') then 'already'
-               when is_older then 'older'
-               else 'disputed'
-           end as first_verdict
+-- The order's past: another payment that it keeps, and whether this payment certainly came after the order was paid or cancelled. A payment
+-- that is dated later than Overdue received it proves no sequence, because the gateway's clock is ahead.
+dated as materialized (
+    select found.*, kept.*, log.marked_at is not null as was_paid,
+           (case when is_remote
+                then paid_at > coalesce(log.marked_at, case when order_transaction_id is null then order_paid_at end) and paid_at <= received_at
+                else paid_at > order_paid_at + interval '5 seconds' end) is true as is_after_marking,
+           (paid_at <= received_at and paid_at > case
+               when log.cancelled_at > coalesce(log.opened_at, '-infinity') then log.cancelled_at
+               -- A copy that was cancelled from the start has no log, and is older than the first query of its trade.
+               when is_remote and status = 'cancelled' then (
+                   select least(p.not_found_at, p.seen_at) from payments p
+                   where (p.order_id, p.gateway, p.trade_no) = (found.id, found.gateway, found.trade_no))
+           end) is true as is_after_cancellation,
+           -- Null unless a watch has seen this payment.
+           (select w.was_paid or w.status = 'paid' from watched_orders w
+            where w.order_id = found.id and w.transaction_id = found.transaction_id) as was_paid_in_watch
     from found
+    cross join lateral (
+        select max(l.at) filter (where l.to_status = 'paid') as marked_at, max(l.at) filter (where l.to_status = 'pending') as opened_at,
+               max(l.at) filter (where l.to_status = 'cancelled') as cancelled_at
+        from order_log l where l.order_id = found.id) log
+    left join lateral (
+        select p.transaction_id as kept, p.gateway as kept_gateway, p.trade_no as kept_trade_no, p.paid_at as kept_at,
+               p.combined as is_kept_combined
+        from payments p
+        where p.order_id = found.id and p.state = 'paid' and (p.gateway, p.trade_no) <> (found.gateway, found.trade_no)
+          and case
+              when shop_record = 'other' then coalesce(shop_detail, order_transaction_id) in (p.trade_no, p.transaction_id)
+              else is_remote or p.transaction_id = coalesce(order_transaction_id, p.transaction_id) end
+          and not exists (select from refunds r
+                          where r.order_id = p.order_id and r.gateway = p.gateway and r.transaction_id = p.transaction_id
+                            and r.kind in ('refund', 'disputed') and r.resolution is distinct from 'accepted' offset 0)
+        limit 1) kept on true
+),
+-- This part and the next have the five inputs of the decision table.
+placed as materialized (
+    select dated.*,
+           case
+               when shop_status = 'pending' then 'missed'
+               when coalesce(shop_status, status) in ('closed', 'cancelled') then 'ended'
+               when status = 'pending' and coalesce(shop_record, 'accepted') = 'accepted' then 'pending'
+               when shop_record in ('this', 'unknown') and (status = 'closed' or is_after_cancellation) then 'paid_late'
+               else 'paid'
+           end as order_state
+    from dated
+),
+facts as materialized (
+    select placed.*,
+           case
+               when is_refunded or (is_counted and order_state = 'paid') then 'settled'
+               -- The shop's view may be older than the copy, if another process has recorded the payment meanwhile.
+               when is_recorded and (status <> 'pending' or order_state = 'ended') then 'settled'
+               when exists (select from refunds r
+                            where r.trade_no = placed.trade_no and r.transaction_id = placed.transaction_id
+                              and r.resolution in ('accepted', 'resolved') offset 0) then 'released'
+               else 'new'
+           end as history,
+           case
+               when other_order is not null then 'shared'
+               when is_partly_returned and not is_recorded then 'refunded'
+               when is_joint then 'joint'
+               else 'valid'
+           end as report,
+           case
+               when order_state = 'ended' then case
+                   when shop_record = 'accepted' or was_paid_in_watch or (status = 'cancelled' and order_transaction_id = transaction_id)
+                       then 'this'
+                   else 'none' end
+               when order_state <> 'paid' then 'none'
+               when shop_record in ('accepted', 'this') then case when kept is null then 'this' else 'unclear' end
+               when shop_record = 'internal' and not combined then 'other'
+               -- The shop names its payment. Until a gateway confirms that one, it may be this payment under a number of the shop's own.
+               when shop_record <> 'unknown' or (not is_remote and order_transaction_id is not null) then case
+                   when kept is not null and not combined then 'other'
+                   when order_transaction_id = transaction_id then 'this'
+                   else 'unconfirmed' end
+               -- The shop names none, so only the sequence can decide.
+               when exists (select from refunds r
+                            where r.order_id = placed.id and (r.cause = 'unclear_surplus' and r.state = 'needs_person') is true offset 0)
+                   then 'unclear'
+               when kept is null then case
+                   when is_after_marking and (is_remote or paid_at > order_paid_at + interval '5 minutes') then 'unconfirmed'
+                   else 'this' end
+               when combined then 'unconfirmed'
+               when is_after_marking and (paid_at < kept_at) is not true then 'other'
+               else 'unclear'
+           end as recorded,
+           case
+               when paid_at < greatest(created_at - interval '5 seconds', (select pruned_before from order_policy where is_only)) then 'older'
+               -- Gateways report whole seconds.
+               when was_paid_in_watch is not null or coalesce(paid_at, created_at) < (
+                   select greatest(date_trunc('second', switched_at), registered_at - interval '5 minutes') from order_book where is_only)
+                   then 'before_start'
+               when order_state <> 'ended' or status = 'closed' or shop_record = 'none' then 'current'
+               when is_remote and paid_at < (select date_trunc('second', payments_stored_since) from order_book where is_only)
+                   then 'before_start'
+               when is_after_cancellation then 'current'
+               -- The payment may have paid the order before the shop cancelled it.
+               when is_remote or (kept is null and (was_paid or order_paid_at is not null)) then 'unclear'
+               else 'current'
+           end as timing
+    from placed
 ),
 -- `overdue_lock_revivals` returns the closed orders that their late payments revive, and locks their stock. The earliest payment gets the
--- stock first. The setting `overdue.writes_log` keeps the trigger on `orders` from logging the change as one made by hand.
+-- stock first.
 revivals as materialized (
-    select overdue_lock_revivals($1::text[], array_agg(id order by paid_at, id), array_agg(paid_at order by paid_at, id)) as ids,
-           set_config('overdue.writes_log', 'on', true)
-    from classified
-    where first_verdict = 'late' and not is_counted
+    select overdue_lock_revivals($1::text[], array_agg(id order by paid_at, id), array_agg(paid_at order by paid_at, id)) as ids
+    from facts, overdue_decide_payment(history, report, 'revivable', recorded, timing) decision
+    where order_state = 'ended' and decision.reason = 'revived' and not is_counted
     having count(*) > 0
 ),
 judged as materialized (
-    select classified.*, case when id = any((select ids from revivals)::text[]) then 'revived' else first_verdict end as verdict
-    from classified
+    select facts.*, decision.*,
+           -- A payment that is not final may still pay its order, or belongs to another trade.
+           history = 'settled' or outcome = 'applied' or (report in ('valid', 'joint') and order_state <> 'missed') as is_final,
+           -- The shop's own notification gets a minute to arrive.
+           reason = 'missed_by_shop' and least(paid_at, received_at) > (select now from clock) - interval '1 minute' as is_awaited,
+           -- This setting keeps the trigger on `orders` from logging the change as one made by hand.
+           case when reason in ('revived', 'recorded_by_shop') then set_config('overdue.writes_log', 'on', true) end as setting
+    from facts,
+         lateral (select case when id = any((select ids from revivals)::text[]) then 'revivable' else order_state end as state offset 0) final,
+         overdue_decide_payment(history, report, final.state, recorded, timing) decision
 ),
--- The guard: an order becomes paid only if it is pending under its lock, or closed and revived.
+-- The guard: an order becomes paid only if it is pending under its lock, or closed and revived. The copy of a remote order follows the shop,
+-- and may be paid already, without a transaction. If it was due before `pruned_before`, an earlier copy has announced its payment.
 settled as (
     update orders o
-    set status = 'paid', paid_at = coalesce(judged.paid_at, clock_timestamp()), transaction_id = judged.transaction_id,
-        closed_at = case when judged.verdict = 'due' then o.closed_at end
-    from judged
-    where o.id = judged.id and (judged.status::text, judged.verdict) in (('pending', 'due'), ('closed', 'revived'))
-    returning o.id, case judged.verdict when 'due' then 'paid' else 'revived' end as status, clock_timestamp() as now, o.paid_at,
-        judged.amount_minor, judged.currency, judged.key, judged.gateway, judged.transaction_id,
-        -- A remote order that the shop has revived is pending here for a moment, so only its log shows the close.
-        judged.verdict = 'revived' or (select is_elsewhere from order_book where is_only) is true and exists (
+    set status = 'paid', paid_at = coalesce(j.paid_at, clock_timestamp()), transaction_id = j.transaction_id,
+        closed_at = case when j.status = 'pending' then o.closed_at end
+    from judged j
+    where o.id = j.id
+      and ((j.status, j.reason) in (('pending', 'on_time'), ('closed', 'revived'))
+           or (j.is_remote and j.outcome = 'applied' and j.order_transaction_id is distinct from j.transaction_id
+               and (j.status = 'paid' and j.payment_deadline < (select pruned_before from order_policy where is_only)) is not true))
+    returning o.id, case j.reason when 'revived' then 'revived' else 'paid' end as status, j.status as status_before,
+        clock_timestamp() as now, o.paid_at, j.share_minor as amount_minor, j.currency, j.key, j.gateway, j.transaction_id,
+        -- The copy of an order that the shop has revived may be paid already, so only its log shows the close.
+        j.reason = 'revived' or (select is_elsewhere from order_book where is_only) is true and exists (
             select from order_log l where l.order_id = o.id collate "C" and l.to_status = 'closed'
               and l.at >= o.payment_deadline offset 0) as is_revived
 ),
@@ -158,40 +238,41 @@ moved as (
 ),
 logged as (
     insert into order_log (order_id, from_status, to_status, reason, actor, idempotency_key, at)
-    select id, case status when 'revived' then 'closed' else 'pending' end, 'paid',
-           case status when 'revived' then 'revived by a late payment at the gateway' else 'paid at the gateway' end, $10, key, now
+    select id, status_before, 'paid',
+           case status_before when 'closed' then 'revived by a late payment at the gateway' else 'paid at the gateway' end, $10, key, now
     from settled
+    where status_before <> 'paid'
 ),
-recorded as (
+keyed as (
     insert into idempotency_keys (key, order_id, outcome, created_at)
     select key, id, 'paid', now from settled
     on conflict (key) do nothing
 ),
--- A transaction of an order has one refund number, so it is refunded once. money/claim_refunds.sql recognises a late payment by the text
--- of its reason.
-late as (
-    insert into refunds (refund_no, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason)
-    select refund_no, id, gateway, trade_no, transaction_id, amount_minor, currency,
-           case when verdict = 'late' then 'the order was ' || status || ' before the payment arrived'
-                else 'the order was paid before by ' || kept end
+-- A transaction of an order has one refund number, so it is refunded once. Older programs depend on the texts of the reasons.
+refunded as (
+    insert into refunds (refund_no, kind, cause, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason, recheck_at)
+    select refund_no, 'refund', reason, id, gateway, trade_no, transaction_id, amount_minor, currency,
+           case reason when 'late' then 'the order was ' || status || ' before the payment arrived'
+                else 'the order was paid before by ' || coalesce(kept, shop_detail) end,
+           case reason when 'late' then clock_timestamp() end
     from judged
-    where verdict in ('late', 'twice')
+    where outcome = 'refunded'
     on conflict do nothing
     returning order_id, refund_no, gateway, transaction_id, amount_minor, currency, reason, created_at
 ),
--- An earlier call may have left a second payment of the order as `disputed`, because no gateway had confirmed the payment with which the
--- order was marked as paid. If this call confirms that first payment, the dispute is decided, and the second payment is refunded.
+-- If this call confirms the payment that the shop has recorded, the payments that waited for that confirmation are decided again.
 decided as (
     update refunds r
-    set refund_no = substr(r.refund_no, length('disputed-') + 1), state = 'requested', next_attempt_at = clock_timestamp(),
+    set refund_no = r.refund_as, kind = 'refund', cause = decision.reason, state = 'requested', next_attempt_at = clock_timestamp(),
         updated_at = clock_timestamp(), reason = 'the order was paid before by ' || j.transaction_id, problem = null
-    from judged j
-    where j.verdict = 'already' and not j.is_refunded and j.transaction_id = coalesce(j.order_transaction_id, j.transaction_id)
-      and j.status = 'paid'
-      and r.order_id = j.id and r.state = 'needs_person' and r.refund_no like 'disputed-overdue-%' and r.transaction_id <> j.transaction_id
-      and r.problem not like 'it was made before %'
+    from judged j, overdue_decide_payment('new', j.report, j.order_state, 'other', 'current') decision
+    where j.recorded = 'this' and not j.is_refunded and decision.outcome = 'refunded'
+      and r.order_id = j.id and r.state = 'needs_person' and r.cause = 'other_payment' and r.refund_as is not null
+      and r.transaction_id <> j.transaction_id
+      -- Without a name from the shop, only a payment that was made later is surplus.
       and not exists (select from payments p
-                      where p.order_id = r.order_id and p.gateway = r.gateway and p.trade_no = r.trade_no and p.combined offset 0)
+                      where p.order_id = r.order_id and p.gateway = r.gateway and p.trade_no = r.trade_no
+                        and (p.combined or (j.shop_record = 'unknown' and (p.paid_at > j.paid_at) is not true)) offset 0)
     returning r.order_id, r.refund_no, r.gateway, r.transaction_id, r.amount_minor, r.currency, r.reason, r.updated_at as created_at
 ),
 -- Events name the gateway without the suffix `@account`, which its rows get when the merchant account is replaced.
@@ -203,7 +284,7 @@ events as (
              fact_at => p.paid_at, transaction_id => p.transaction_id, gateway => split_part(p.gateway, '@', 1), actor => $10::text) e
     union all
     select e.*
-    from (select * from late union all select * from decided) l,
+    from (select * from refunded union all select * from decided) l,
          overdue_event('payment.late', l.order_id, 'payment-late:' || l.refund_no, l.created_at, $11::text, l.amount_minor, l.currency,
              transaction_id => l.transaction_id, gateway => split_part(l.gateway, '@', 1), refund_no => l.refund_no, reason => l.reason) e
 ),
@@ -218,35 +299,66 @@ announced as (
           from events) numbered
     group by part, bytes_part
 ),
--- Payments with the verdicts `disputed`, `older` and `shared` wait for an operator.
-for_operator as (
-    insert into refunds (refund_no, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason, state, problem)
-    select case verdict when 'shared' then 'shared-' || md5(id || ' ' || gateway || ' ' || transaction_id)
-               else 'disputed-' || refund_no end,
-           id, gateway, trade_no, transaction_id, amount_minor, currency,
-           case when verdict = 'shared' then 'the transaction pays another trade'
-                when verdict = 'older' then 'the order was ' || status || ' before the payment was found'
-                when coalesce(order_transaction_id, kept) is null then 'the order was marked as paid before'
-                else 'there is another payment of the order' end,
-           'needs_person',
-           case verdict when 'shared' then 'it is on record for the order ' || other_order
-                when 'older' then case when is_older_than_order
-                    then 'it was made before the order was created, so it may pay an order of the same number in another system'
-                    else 'it was made before the time of the oldest records that are kept, so it may be settled already' end
-                else coalesce('the other payment is ' || coalesce(order_transaction_id, kept),
-                              'the order was marked as paid without a transaction ID, so this may be its only payment') end
+-- Entries for an operator. A partly refunded payment has one already. Older programs recognise the kind by the prefix of the number, and
+-- may refund a payment whose number begins with `disputed-overdue-`.
+entries as (
+    select case reason
+               when 'shared_transaction' then 'shared-' || md5(id || ' ' || gateway || ' ' || transaction_id)
+               when 'missed_by_shop' then 'unplaced-' || md5(gateway || ' ' || trade_no || ' ' || transaction_id)
+               when 'other_payment' then 'disputed-' || refund_no
+               else 'disputed-' || md5(gateway || ' ' || trade_no || ' ' || transaction_id)
+           end as number,
+           case reason when 'shared_transaction' then 'shared' when 'missed_by_shop' then 'unmatched' else 'disputed' end as kind,
+           reason as cause, nullif(refund_no, '') as refund_as, id, gateway, trade_no, transaction_id, amount_minor, currency,
+           case
+               when reason = 'shared_transaction' then 'the transaction pays another trade'
+               when order_state = 'missed' then 'the shop has not recorded the payment'
+               when order_state = 'paid_late' then 'the shop has marked the order as paid after it had ended'
+               when order_state = 'ended' or reason = 'older_than_order' then 'the order was ' || status || ' before the payment was found'
+               when coalesce(shop_detail, order_transaction_id, kept) is null then 'the order was marked as paid before'
+               else 'there is another payment of the order'
+           end as summary,
+           case reason
+               when 'shared_transaction' then 'it is on record for the order ' || other_order
+               when 'missed_by_shop' then shop_detail
+               when 'older_than_order' then case when paid_at < created_at - interval '5 seconds'
+                   then 'it was made before the order was created, so it may pay an order of the same number in another system'
+                   else 'it was made before the time of the oldest records that are kept, so it may be settled already' end
+               when 'other_payment' then coalesce('the other payment is ' || coalesce(shop_detail, order_transaction_id, kept),
+                   'the order was marked as paid without a transaction ID, so this may be its only payment')
+               when 'unclear_surplus' then 'the other payment is ' || kept
+           end as problem
     from judged
-    where verdict in ('disputed', 'older', 'shared')
-    on conflict do nothing
+    where outcome = 'operator' and report <> 'refunded' and not is_awaited
+    union all
+    -- If either payment may be the surplus one, the operator must be able to return either.
+    select 'disputed-' || md5(kept_gateway || ' ' || kept_trade_no || ' ' || kept), 'disputed', reason, null, id, kept_gateway, kept_trade_no,
+           kept, coalesce(m.kept_minor, amount_minor), currency, 'there is another payment of the order',
+           'the other payment is ' || transaction_id
+    from judged
+    left join lateral (select m.amount_minor as kept_minor from received_payments m
+                       where (m.trade_no, m.gateway, m.transaction_id) = (kept_trade_no, split_part(kept_gateway, '@', 1), kept)) m on true
+    where reason = 'unclear_surplus' and not is_kept_combined
 ),
--- The trades are stored as paid.
+for_operator as (
+    insert into refunds as r (refund_no, kind, cause, refund_as, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason,
+                              problem, state)
+    select distinct on (number) *, 'needs_person' from entries order by number, id
+    on conflict (refund_no) do update
+    set cause = excluded.cause, order_id = excluded.order_id, reason = excluded.reason, problem = excluded.problem, state = excluded.state,
+        resolution = null, succeeded_at = null, updated_at = clock_timestamp()
+    where r.resolution = 'matched' or (r.state = 'needs_person' and r.cause <> excluded.cause)
+),
+-- A payment that should have paid its order, but whose update changed no row, is not decided. Its trade stays open, so that the payment is
+-- found again.
+effective as materialized (
+    select * from judged where reason not in ('on_time', 'revived') or id in (select id from settled)
+),
+-- The trades are stored as paid. A joint payment that was refunded under another of its orders is not.
 noted as (
     insert into payments (order_id, gateway, trade_no, state, transaction_id, paid_at, combined)
-    select id, gateway, trade_no, 'paid', transaction_id, paid_at, combined from judged
-    where verdict not in ('shared', 'returned') and not is_counted
-      -- A payment that should have paid its order, but whose update changed no row, is not stored as paid. Its trade stays open, so that
-      -- the payment is found again, and refunded if the order has ended by then.
-      and (verdict not in ('due', 'revived') or id in (select id from settled))
+    select id, gateway, trade_no, 'paid', transaction_id, paid_at, combined from effective
+    where is_final and not is_counted and other_order is null and not (is_joint and is_refunded)
     on conflict (order_id, gateway, trade_no) do update
     set state = 'paid', transaction_id = excluded.transaction_id, paid_at = excluded.paid_at, combined = excluded.combined
     where payments.state <> 'paid'
@@ -257,32 +369,47 @@ spent as (
     set state = 'closed'
     from judged j
     where p.order_id = j.id and p.gateway = j.gateway and p.trade_no = j.trade_no and p.state = 'open'
-      and (j.verdict in ('shared', 'returned') or j.is_counted) and j.status <> 'pending'
+      and (not j.is_final or j.is_counted or j.other_order is not null) and j.order_state not in ('pending', 'missed')
 ),
--- Money that could not be matched, because the gateway's first report was incomplete or wrong, is matched now.
+-- The decision replaces an earlier entry about a payment that could not be matched, unless another of its orders still needs that.
 matched as (
     update refunds r
-    set state = 'succeeded', succeeded_at = clock_timestamp(), updated_at = clock_timestamp(),
+    set state = 'succeeded', resolution = 'matched', succeeded_at = clock_timestamp(), updated_at = clock_timestamp(),
         problem = concat_ws('; ', r.problem, 'resolved: the payment ' || j.transaction_id || ' is on record')
-    from judged j
-    -- Money without a known order has the trade number in place of the order ID.
-    where r.order_id in (j.id, j.trade_no) and r.gateway = j.gateway and r.trade_no = j.trade_no and r.state = 'needs_person'
-      and r.refund_no like 'unplaced-%' and (r.transaction_id is null or r.transaction_id = j.transaction_id)
-      and j.verdict not in ('shared', 'returned')
+    from effective j
+    where r.trade_no = j.trade_no and r.gateway = j.gateway and (r.state = 'needs_person') is true and r.kind = 'unmatched' and j.is_final
+      -- Money without a known order has the trade number in place of the order ID.
+      and coalesce(r.transaction_id = j.transaction_id, r.order_id in (j.id, j.trade_no))
+      and r.refund_no not in (select number from entries)
+),
+stored as (
+    insert into received_payments as m (trade_no, gateway, transaction_id, account, order_id, amount_minor, currency, paid_at, outcome, reason,
+                                        decide_by)
+    select distinct on (1, 2, 3) trade_no collate "C", split_part(gateway, '@', 1), transaction_id, gateway, id, amount_minor, currency,
+           paid_at, case when is_counted then 'duplicate' when not is_awaited then outcome end, reason,
+           case when is_awaited then clock_timestamp() + interval '2 minutes' end
+    from effective
+    where history <> 'settled' or is_counted
+    order by 1, 2, 3, outcome = 'applied', id
+    on conflict (trade_no, gateway, transaction_id) do update
+    set (order_id, amount_minor, currency, outcome, reason, decide_by)
+        = (excluded.order_id, excluded.amount_minor, excluded.currency, excluded.outcome, excluded.reason, excluded.decide_by)
+    where excluded.outcome is distinct from 'duplicate' or m.outcome is null
 )
 select null as id, null as outcome, now from clock where not agrees
 union all
-select judged.id,
+select j.id,
        case
            when settled.is_revived then 'revived'
            when settled.id is not null then 'paid'
-           when late.order_id is not null then judged.verdict
-           when judged.verdict in ('due', 'revived') then 'unchanged'
-           when judged.verdict in ('late', 'twice') then 'already'
-           when judged.verdict = 'older' then 'disputed'
-           else judged.verdict
+           when refunded.order_id is not null then j.reason
+           when j.reason in ('on_time', 'revived') then 'unchanged'
+           when j.is_awaited or (j.shop_record = 'failed' and j.history = 'released') then 'awaited'
+           when not j.is_final then case when j.report in ('shared', 'refunded') then j.report else 'missed' end
+           when j.outcome = 'operator' then 'disputed'
+           else 'already'
        end,
        clock_timestamp()
-from judged
-left join settled on settled.id = judged.id
-left join late on late.order_id = judged.id
+from judged j
+left join settled on settled.id = j.id
+left join refunded on refunded.order_id = j.id

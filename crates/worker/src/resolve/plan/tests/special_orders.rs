@@ -24,15 +24,17 @@ fn a_held_order_stays_pending_except_that_a_message_overrides_the_hold_of_the_fi
 
 #[test]
 fn money_that_was_returned_needs_an_operator_only_while_its_order_is_pending() {
-    for (status, left_minor, unmatched) in
-        [(OrderStatus::Pending, 0, 1), (OrderStatus::Closed, 0, 0), (OrderStatus::Closed, 1, 1)]
+    use store::Mismatch::{Refunded, Returned};
+
+    for (status, left_minor, mismatch) in
+        [(OrderStatus::Pending, 0, Refunded), (OrderStatus::Closed, 0, Returned), (OrderStatus::Closed, 1, Refunded)]
     {
         let amount = Some(cny(left_minor));
         let money = Some(Box::new(ReportedPayment { transaction_id: None, paid_at: None, amount, said: Vec::new() }));
         let facts = OrderFacts { status, ..overdue_at_gateway() };
         let verdict = Verdict::Person { reason: ParkReason::RefundedAtGateway, detail: String::new(), money };
         let plan = plan_of(OrderSource::GatewayQueue, facts.clone(), answer(&facts, verdict));
-        assert_eq!(plan.unmatched.len(), unmatched, "{status} with {left_minor} left");
+        assert_eq!(plan.unmatched[0].mismatch, mismatch, "{status} with {left_minor} left");
     }
 }
 

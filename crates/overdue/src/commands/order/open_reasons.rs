@@ -1,0 +1,35 @@
+//! Reasons why an order is still pending after its deadline.
+
+use database::Client;
+use order::{Deadline, OrderId};
+use store::{ItemReply, OrderStep, OrderStore as _, ParkedTable, PostgresStore, StoreError};
+
+/// Number of the order's last steps and parked messages that are read.
+const ROWS_MAX: i64 = 50;
+
+/// Returns at least one reason.
+pub(super) async fn open_reasons(client: &Client, id: &OrderId) -> Result<Vec<String>, StoreError> {
+    let mut reasons = Vec::new();
+
+    let loaded = PostgresStore::new(client.clone()).load(std::slice::from_ref(id), None).await;
+    if loaded.is_ok_and(|loaded| matches!(loaded.items.get(id), Some(ItemReply::Done(order)) if order.hold.is_some())) {
+        reasons.push("it was overdue before Overdue started, and waits for `overdue order close-old`".to_owned());
+    }
+
+    let parked = ParkedTable::new(client.clone()).of_order(id.as_str(), ROWS_MAX).await?;
+    for message in parked.into_iter().filter(|message| message.state == "held") {
+        reasons.push(format!("parked as {}: {}", message.reason, message.detail.unwrap_or_default()));
+    }
+    reasons.dedup();
+
+    if reasons.is_empty() {
+        let steps = store::order_steps(client, id.as_str(), ROWS_MAX).await?;
+        let attempts = [OrderStep::Blocked, OrderStep::GatewayQueried].map(OrderStep::as_str);
+
+        reasons.push(match steps.iter().rfind(|step| attempts.contains(&step.step.as_str())) {
+            Some(step) => format!("{} ({}, {})", step.detail, step.actor, Deadline::at(step.at)),
+            None => "no attempt is recorded yet; if it stays open for two minutes, run `overdue doctor`".to_owned(),
+        });
+    }
+    Ok(reasons)
+}

@@ -1,0 +1,75 @@
+//! Stores the trade numbers of waiting orders. Many shops overwrite the number for another attempt, while the customer
+//! can still pay the earlier one.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+use std::time::Instant;
+
+use database::Client;
+use mysql::ShopDatabase;
+use order::OrderId;
+use store::{RemoteOrderTable, StoreError, registered_gateways};
+use tokio::sync::Mutex;
+use trace::Throttle;
+
+use crate::tables::store_error;
+
+/// Pause after reading the trades of new orders, as a multiple of the time that it took. It limits the load if the
+/// query has no index.
+const REST_FACTOR: u32 = 10;
+
+/// Reader of the trades of waiting orders.
+pub(super) struct TradeNumbers {
+    database: Arc<ShopDatabase>,
+    client: Client,
+    rests_until: Mutex<Instant>,
+    warnings: Throttle,
+}
+
+impl TradeNumbers {
+    pub(super) fn new(database: Arc<ShopDatabase>, client: Client) -> Self {
+        Self { database, client, rests_until: Mutex::new(Instant::now()), warnings: Throttle::default() }
+    }
+
+    /// Stores the trades of new orders. During a pause, they are left to the next check of all pending orders.
+    pub(super) async fn remember_new(&self, ids: &[OrderId]) {
+        let Ok(mut rests_until) = self.rests_until.try_lock() else { return };
+
+        let started = Instant::now();
+        if started >= *rests_until {
+            self.remember(ids).await;
+            *rests_until = Instant::now() + started.elapsed().saturating_mul(REST_FACTOR);
+        }
+    }
+
+    /// Stores the trades of orders that have a copy. A failure does not stop the search, because the trades are read
+    /// again before an order closes.
+    pub(super) async fn remember(&self, ids: &[OrderId]) {
+        if let Err(error) = self.read_and_store(ids).await
+            && let Some(more) = self.warnings.lets_through("trades")
+        {
+            tracing::warn!(%error, more, "the trade numbers of waiting orders cannot be stored");
+        }
+    }
+
+    async fn read_and_store(&self, ids: &[OrderId]) -> Result<(), StoreError> {
+        if ids.is_empty() || !self.database.has_trades() {
+            return Ok(());
+        }
+        let gateways = registered_gateways(&self.client).await?;
+        if gateways.is_empty() {
+            return Ok(());
+        }
+
+        // The query also returns other orders, whose copy may belong to an earlier order with the same ID.
+        let wanted: HashSet<&OrderId> = ids.iter().collect();
+        let mut trades = Vec::new();
+        for (id, trade) in self.database.trades(ids).await.map_err(store_error)? {
+            if wanted.contains(&id) && gateways.iter().any(|gateway| gateway.name == trade.gateway) {
+                trades.push((id, trade.gateway, trade.trade_no));
+            }
+        }
+
+        RemoteOrderTable::new(self.client.clone()).remember_trades(&trades).await
+    }
+}

@@ -1,0 +1,90 @@
+//! Rows of `refunds` that stand for a payment which waits for an operator.
+
+use order::OrderId;
+use sqlx::{PgConnection, Row as _};
+
+use crate::OrderError;
+
+/// Payment that needs an operator.
+pub(crate) struct WaitingPayment {
+    pub(crate) refund_no: String,
+    pub(crate) gateway: String,
+    pub(crate) trade_no: String,
+    pub(crate) transaction_id: Option<String>,
+    pub(crate) amount_minor: Option<i64>,
+    pub(crate) currency: Option<String>,
+    /// True if the gateway has refunded a part.
+    pub(crate) went_back: bool,
+    /// True if it is a joint payment with which another order is paid.
+    pub(crate) pays_other_order: bool,
+    /// True if the transaction is for several trades or orders.
+    combined: bool,
+}
+
+impl WaitingPayment {
+    /// Finds and locks the payment that a decision is about. `waiting_payment.sql` describes the arguments.
+    pub(crate) async fn find(
+        transaction: &mut PgConnection,
+        id: &OrderId,
+        number: Option<&str>,
+        accepts: bool,
+    ) -> Result<Self, OrderError> {
+        let find = sqlx::query(include_str!("waiting_payment.sql")).bind(id.as_str()).bind(number).bind(accepts);
+
+        match find.fetch_all(transaction).await?.as_slice() {
+            [] => Err(OrderError::NoWaitingPayment(id.clone())),
+            [row] => Ok(Self {
+                refund_no: row.try_get("refund_no")?,
+                gateway: row.try_get("gateway")?,
+                trade_no: row.try_get("trade_no")?,
+                transaction_id: row.try_get("transaction_id")?,
+                amount_minor: row.try_get("amount_minor")?,
+                currency: row.try_get("currency")?,
+                went_back: row.try_get("went_back")?,
+                pays_other_order: row.try_get("pays_other_order")?,
+                combined: row.try_get("combined")?,
+            }),
+            rows => {
+                let payments = rows.iter().map(|row| row.try_get("refund_no")).collect::<Result<_, _>>()?;
+                Err(OrderError::SeveralWaitingPayments { id: id.clone(), payments })
+            }
+        }
+    }
+
+    /// Checks an amount that an operator has entered as the rest of the payment.
+    pub(crate) fn check_rest(&self, rest_minor: Option<i64>) -> Result<(), OrderError> {
+        match rest_minor {
+            Some(rest) if rest <= 0 || self.amount_minor.is_some_and(|paid| rest > paid) => Err(OrderError::BadAmount),
+            _ => Ok(()),
+        }
+    }
+
+    /// Ends the row as accepted.
+    pub(crate) async fn accept(&self, transaction: &mut PgConnection, note: &str) -> Result<(), sqlx::Error> {
+        let accept = "update refunds
+                      set state = 'succeeded', succeeded_at = clock_timestamp(), updated_at = clock_timestamp(),
+                          resolution = 'accepted', problem = concat_ws('; ', problem, 'accepted by hand: ' || $2)
+                      where refund_no = $1";
+
+        sqlx::query(accept).bind(&self.refund_no).bind(note).execute(transaction).await.map(drop)
+    }
+
+    /// Records the trade as paid or, without a transaction ID, as closed, so that it is not queried again.
+    pub(crate) async fn record_trade(&self, transaction: &mut PgConnection, id: &OrderId) -> Result<(), sqlx::Error> {
+        sqlx::query(
+            "insert into payments (order_id, gateway, trade_no, prepay, state, transaction_id, combined)
+             values ($1, $2, $3, 'created', case when $4::text is null then 'closed' else 'paid' end, $4, $5)
+             on conflict (order_id, gateway, trade_no) do update
+             set state = excluded.state, transaction_id = excluded.transaction_id, combined = excluded.combined
+             where payments.state <> 'paid'",
+        )
+        .bind(id.as_str())
+        .bind(&self.gateway)
+        .bind(&self.trade_no)
+        .bind(&self.transaction_id)
+        .bind(self.combined)
+        .execute(transaction)
+        .await
+        .map(drop)
+    }
+}

@@ -1,0 +1,116 @@
+//! Reasons why a payment needs an operator. Tests compare them with the decision table and with `docs/runbook.md`.
+
+/// Reason why a payment or its refund needs an operator.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::EnumString, strum::IntoStaticStr, strum::VariantArray)]
+#[strum(serialize_all = "snake_case")]
+pub enum OperatorReason {
+    /// The transaction is on record for another trade.
+    SharedTransaction,
+    /// Some or all of the payment was refunded without Overdue.
+    RefundedAtGateway,
+    /// The report is incomplete, or names another merchant, application or gateway.
+    InvalidReport,
+    /// The amount or the currency is not that of its orders.
+    WrongAmount,
+    /// The order does not exist.
+    UnknownOrder,
+    /// The order is still pending at the shop.
+    MissedByShop,
+    /// The payment is older than its order, or than the records that are kept.
+    OlderThanOrder,
+    /// The shop has marked the order as paid after it had ended.
+    PaidAfterClose,
+    /// The payment is for several orders, and does not pay all of them.
+    JointPayment,
+    /// The order has several payments, and the shop does not name its own.
+    UnclearSurplus,
+    /// The payment was made before Overdue was responsible for it.
+    BeforeStart,
+    /// The order has another payment, which no gateway has confirmed.
+    OtherPayment,
+    /// The shop has cancelled the order, perhaps after the payment.
+    CancelledByShop,
+    /// The order could not be read or changed in time.
+    Undecided,
+    /// The gateway has rejected the refund, or not accepted it for a day.
+    RefundFailed,
+    /// The refund has failed after it had succeeded.
+    RefundReversed,
+    /// The shop has marked the order as paid, although its payment is refunded.
+    PaidAfterRefund,
+}
+
+impl OperatorReason {
+    /// All reasons.
+    pub const ALL: &[Self] = <Self as strum::VariantArray>::VARIANTS;
+
+    /// Returns the code that the database stores.
+    #[must_use]
+    pub fn code(self) -> &'static str {
+        self.into()
+    }
+
+    /// Returns what the operator should do.
+    #[must_use]
+    pub fn advice(self) -> &'static str {
+        match self {
+            Self::SharedTransaction => {
+                "Find out at the gateway which order it pays, correct the other one, then resolve the entry."
+            }
+            Self::RefundedAtGateway => {
+                "Accept the rest for the order. Or refund it at the gateway, cancel the order, and resolve the \
+                 entry."
+            }
+            Self::InvalidReport => {
+                "Look the payment up at the gateway and check the configured accounts, then accept or return it."
+            }
+            Self::WrongAmount => {
+                "Do not ship yet. Accept the payment, or return it; if the order is marked as paid, cancel it \
+                 first."
+            }
+            Self::UnknownOrder => "If the payment belongs to another system, resolve the entry. Otherwise return it.",
+            Self::MissedByShop => {
+                "Mark the order as paid in the shop, and check its payment callback. Or return the payment, and the \
+                 order closes."
+            }
+            Self::OlderThanOrder => {
+                "If it belongs to an earlier order or another system, resolve the entry: returning it would refund \
+                 that customer."
+            }
+            Self::PaidAfterClose => {
+                "The order's stock, coupons and points were released. Take them again and resolve the entry, or \
+                 cancel the order and refund the payment."
+            }
+            Self::JointPayment => {
+                "If it pays none of its orders, return it. Otherwise refund the surplus at the gateway, and resolve \
+                 the entry."
+            }
+            Self::UnclearSurplus => "Look up which payment the shop has recorded, and return the other one.",
+            Self::BeforeStart => {
+                "If the customer was compensated already, resolve the entry. Otherwise return the payment."
+            }
+            Self::OtherPayment => {
+                "If the order was paid in another way, return the payment. If this is its only one, resolve the \
+                 entry."
+            }
+            Self::CancelledByShop => {
+                "Return the payment, unless the shop has compensated it. If the order is in fact paid, fix `paid` \
+                 in the shop file and resolve the entry."
+            }
+            Self::Undecided => {
+                "Fix the error that the log or the order's parked message names, and requeue that message. The \
+                 entry then ends by itself."
+            }
+            Self::RefundFailed => {
+                "Fix the problem and retry the refund. Or refund the payment at the gateway, and resolve the entry."
+            }
+            Self::RefundReversed => {
+                "The money is back in your account. Pay the customer in another way, then resolve the entry."
+            }
+            Self::PaidAfterRefund => {
+                "Do not ship. Cancel the order in the shop or collect the money again, check its stock, then \
+                 resolve the entry."
+            }
+        }
+    }
+}

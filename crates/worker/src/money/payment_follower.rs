@@ -1,0 +1,93 @@
+//! Follows payments after their first handling, so that none depends on a message or on a repeated notification.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use order::{OrderId, OrderStatus};
+use store::{Actor, FollowUps, ItemReply, Mismatch, Recheck, StoreError, UnmatchedPayment, load_apart};
+use trace::Throttle;
+
+use crate::gateway::trade_answer::{NO_SUCH_ORDER, payment_of};
+use crate::resolve::shared_store::SharedStore;
+
+/// `PaymentFollower` hands undecided payments to an operator, passes accepted ones to the shop, and detects orders that
+/// the shop marks as paid after their refund.
+pub(super) struct PaymentFollower {
+    pub(super) follow_ups: FollowUps,
+    pub(super) store: SharedStore,
+}
+
+const POLL_EVERY: Duration = Duration::from_secs(2);
+
+const BATCH_MAX: i64 = 256;
+
+impl PaymentFollower {
+    /// Runs until the future is dropped.
+    pub(super) async fn run(&self) {
+        let warnings = Throttle::default();
+        loop {
+            let (escalated, rechecked) = (self.escalate_undecided().await, self.recheck().await);
+            if let Err(error) = escalated.and(rechecked)
+                && let Some(more) = warnings.lets_through("follow")
+            {
+                tracing::warn!(%error, more, "payments cannot be followed up");
+            }
+
+            tokio::time::sleep(retry::varied(POLL_EVERY)).await;
+        }
+    }
+
+    async fn escalate_undecided(&self) -> Result<(), StoreError> {
+        let mut result = Ok(());
+        for payment in self.follow_ups.undecided(BATCH_MAX).await? {
+            let (mismatch, problem) = match payment.id {
+                Some(_) => (Mismatch::Undecided, "its order could not be read or changed in time"),
+                None => (Mismatch::UnknownOrder, NO_SUCH_ORDER),
+            };
+
+            // One failing payment must not block the others.
+            let unmatched = UnmatchedPayment { payment, mismatch, problem: problem.to_owned() };
+            result = result.and(self.store.record_unmatched(&unmatched).await.map(drop));
+        }
+        result
+    }
+
+    async fn recheck(&self) -> Result<(), StoreError> {
+        let due = self.follow_ups.claim_rechecks(BATCH_MAX).await?;
+        let ids: BTreeSet<OrderId> = due.iter().filter_map(|recheck| recheck.payment.id.clone()).collect();
+        let orders = load_apart(&*self.store.store, &Vec::from_iter(ids)).await?;
+
+        for recheck @ Recheck { refund_no, payment, is_accepted } in &due {
+            let Some(id) = &payment.id else { continue };
+            let is_paid =
+                matches!(orders.get(id), Some(ItemReply::Done(order)) if order.facts.status == OrderStatus::Paid);
+
+            if *is_accepted {
+                self.pass_to_shop(id, recheck).await?;
+            } else if is_paid && self.follow_ups.report_paid_order(refund_no).await? {
+                tracing::error!(order = %id, refund = refund_no, "an order is marked as paid, but its payment is refunded");
+            }
+        }
+        Ok(())
+    }
+
+    /// Has the shop record a payment that an operator has accepted.
+    async fn pass_to_shop(&self, id: &OrderId, Recheck { refund_no, payment, .. }: &Recheck) -> Result<(), StoreError> {
+        let Some(receipt) = payment.receipt() else { return self.follow_ups.finish_acceptance(refund_no).await };
+        let payment = payment_of(id, &payment.gateway, &payment.trade_no, receipt);
+
+        let reply = match self.store.store.pay(&[payment], &Actor::on_timeout("worker"), None).await {
+            Err(StoreError::Refused(problem)) => Some(ItemReply::Refused(problem)),
+            reply => reply?.items.remove(id),
+        };
+
+        match reply {
+            Some(ItemReply::Done(_) | ItemReply::Unknown) => self.follow_ups.finish_acceptance(refund_no).await,
+            Some(ItemReply::Locked(problem) | ItemReply::Refused(problem)) => {
+                tracing::error!(order = %id, problem, "an accepted payment cannot be recorded at the shop");
+                self.follow_ups.fail_acceptance(refund_no, &problem).await
+            }
+            Some(ItemReply::Changed | ItemReply::Later(_)) | None => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,60 @@
+//! `claim_rechecks.sql` and `paid_after_refund.sql`: refunds whose order the shop may still mark as paid.
+
+use database::Purpose;
+use store::{FollowUps, Refunds};
+use tests::World;
+
+use crate::rows::{arrange, orders, texts};
+
+/// Arranges paid orders, each with a late payment that is refunded. All numbers are the order's ID.
+async fn refunded(world: &World, ids: &str) -> FollowUps {
+    orders(world, ids, "paid", "-1 minute").await;
+    let rows = "
+        insert into payments (order_id, gateway, trade_no, state, transaction_id) select id, 'wechat', id, 'paid', id from orders;
+        insert into refunds (refund_no, order_id, trade_no, transaction_id, gateway, amount_minor, currency, reason, kind, cause,
+                             state, recheck_at)
+        select id, id, id, id, 'wechat', 1999, 'CNY', 'late', 'refund', 'late', 'processing', now() from orders";
+    arrange(world, rows).await;
+
+    Refunds::new(world.client(1, Purpose::Settle)).follow_ups()
+}
+
+#[tokio::test]
+async fn a_refund_is_rechecked_and_kept_for_four_days() {
+    let world = World::without_broker().await;
+    let follow_ups = refunded(&world, "3 5").await;
+    let ages = "update orders set payment_deadline = now() - interval '6 days';
+                update refunds set created_at = now() - order_id::int * interval '1 day', state = 'succeeded', succeeded_at = now()";
+    arrange(&world, ages).await;
+    assert_eq!(texts(&world, "select unnest(overdue_prunable('{3, 5}', now()))").await, ["5"]);
+
+    assert_eq!(follow_ups.claim_rechecks(10).await.unwrap().len(), 2);
+    assert_eq!(follow_ups.claim_rechecks(10).await.unwrap(), []);
+    assert_eq!(texts(&world, "select order_id from refunds where recheck_at is not null").await, ["3"]);
+    world.close().await;
+}
+
+#[tokio::test]
+async fn a_paid_order_is_reported_once_unless_it_has_other_money() {
+    let world = World::without_broker().await;
+    let ids = "named open-trade unnamed cash other-payment requested resolved";
+    let follow_ups = refunded(&world, ids).await;
+    let differences = "
+        update orders set transaction_id = case id when 'named' then id when 'cash' then 'till-1' end;
+        update refunds set state = 'requested' where order_id = 'requested';
+        update refunds set state = 'succeeded', succeeded_at = now(), resolution = 'resolved' where order_id = 'resolved';
+        insert into payments (order_id, gateway, trade_no, state, transaction_id)
+        values ('other-payment', 'wechat', 'second', 'paid', 'second'), ('open-trade', 'wechat', 'third', 'open', null);
+        insert into refunds (refund_no, order_id, gateway, trade_no, transaction_id, reason, state)
+        values ('disputed-1', 'other-payment', 'wechat', 'second', 'second', 'x', 'needs_person')";
+    arrange(&world, differences).await;
+
+    let mut reported = Vec::new();
+    for order in ids.split(' ').chain(ids.split(' ')) {
+        if follow_ups.report_paid_order(order).await.unwrap() {
+            reported.push(order);
+        }
+    }
+    assert_eq!(reported, ["named", "open-trade", "unnamed"]);
+    world.close().await;
+}
