@@ -1,4 +1,4 @@
-//! Customers who order, pay, cancel or do nothing, and staff that edits orders.
+//! Customers who order, pay once or twice, cancel, pay after cancelling, or do nothing, and staff that edits orders.
 
 use std::time::Duration;
 
@@ -26,6 +26,8 @@ pub(crate) struct Sale {
     pub(crate) has_certain_lines: bool,
     pub(crate) payment: Payment,
     pub(crate) action: Action,
+    /// True if the customer has cancelled the order before paying it.
+    pub(crate) has_cancelled_first: bool,
 }
 
 /// Start of the payment.
@@ -101,13 +103,25 @@ async fn customer<S: ShopCode>(stage: &Stage, number: u64, mut dice: Rng) -> Opt
         Outcome::Refused | Outcome::Failed => return None,
     };
     order.id = Some(id);
-    let mut sale = Sale { order, has_certain_lines: true, payment: Payment::None, action: Action::Nothing };
+    let mut sale = Sale {
+        order,
+        has_certain_lines: true,
+        payment: Payment::None,
+        action: Action::Nothing,
+        has_cancelled_first: false,
+    };
     if !is_certain {
         // The ledger reads whether the order exists.
         return Some(sale);
     }
     if dice.u8(..3) == 0 {
         begin_payment::<S>(stage, &mut sale, Payment::Early, Duration::ZERO).await;
+        if dice.bool()
+            && let Outcome::Done(()) =
+                transact(stage, async |shop| S::begin_second_payment(shop, &sale.order).await).await
+        {
+            stage.gateway.ledger().open(&sale.order.second_trade_no(), sale.order.amount_minor, "CNY");
+        }
     }
     if dice.u8(..100) < 10 {
         sleep(Duration::from_millis(dice.u64(..2000))).await;
@@ -116,7 +130,8 @@ async fn customer<S: ShopCode>(stage: &Stage, number: u64, mut dice: Rng) -> Opt
     // Some act when the order is about to close, or later.
     sleep(Duration::from_millis(dice.u64(..TIMEOUT_S * 1300))).await;
     match dice.u8(..10) {
-        0..4 => {}
+        0..3 => {}
+        3 => cancel_and_pay::<S>(stage, &mut sale, &mut dice).await,
         4..6 => cancel::<S>(stage, &mut sale).await,
         _ => pay::<S>(stage, &mut sale, &mut dice).await,
     }
@@ -166,6 +181,29 @@ async fn cancel<S: ShopCode>(stage: &Stage, sale: &mut Sale) {
     };
 }
 
+/// Cancels the order while its QR code is on the screen, and scans the code later.
+async fn cancel_and_pay<S: ShopCode>(stage: &Stage, sale: &mut Sale, dice: &mut Rng) {
+    if sale.payment == Payment::None {
+        sale.payment = match transact(stage, async |shop| S::begin_payment(shop, &sale.order).await).await {
+            Outcome::Done(()) => Payment::Late,
+            Outcome::Unclear(()) => Payment::Unclear,
+            Outcome::Refused | Outcome::Failed => return,
+        };
+    }
+
+    cancel::<S>(stage, sale).await;
+    if sale.action != Action::Cancelled {
+        return;
+    }
+    sale.has_cancelled_first = true;
+
+    sleep(Duration::from_millis(dice.u64(..TIMEOUT_S * 1500))).await;
+    if sale.payment == Payment::Late {
+        stage.gateway.ledger().open(&S::trade_no(&sale.order), sale.order.amount_minor, "CNY");
+    }
+    pay::<S>(stage, sale, dice).await;
+}
+
 /// Opens the trade if the order still waits. The call to the gateway takes some time.
 async fn begin_payment<S: ShopCode>(stage: &Stage, sale: &mut Sale, payment: Payment, call: Duration) {
     match transact(stage, async |shop| S::begin_payment(shop, &sale.order).await).await {
@@ -187,6 +225,9 @@ async fn pay<S: ShopCode>(stage: &Stage, sale: &mut Sale, dice: &mut Rng) {
     if !stage.gateway.ledger().pay(&S::trade_no(&sale.order)) {
         return;
     }
+    // The shop rejects the callback of a second payment.
+    stage.gateway.ledger().pay(&sale.order.second_trade_no());
+
     let after_ms = match dice.u8(..10) {
         0 => {
             sale.action = Action::PaidUnrecorded;
@@ -197,6 +238,16 @@ async fn pay<S: ShopCode>(stage: &Stage, sale: &mut Sale, dice: &mut Rng) {
     };
     sale.action = Action::Paid;
     sleep(Duration::from_millis(after_ms)).await;
+    call_back::<S>(stage, sale).await;
+
+    if dice.u8(..5) == 0 {
+        sleep(Duration::from_millis(dice.u64(..3000))).await;
+        call_back::<S>(stage, sale).await;
+    }
+}
+
+/// Delivers the gateway's notification to the shop.
+async fn call_back<S: ShopCode>(stage: &Stage, sale: &Sale) {
     for step in 0..S::PAYMENT_STEPS {
         let record = async || transact(stage, async |shop| S::record_payment(shop, &sale.order, step).await).await;
         while matches!(record().await, Outcome::Failed | Outcome::Unclear(())) {

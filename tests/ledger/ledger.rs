@@ -1,8 +1,7 @@
-//! The ledger: what the tables and the gateway must contain after all sales.
+//! The ledger: what the shop's tables must contain after all sales.
 
 use std::collections::{BTreeMap, HashMap};
 
-use gateway_sim::State;
 use sqlx::mysql::MySqlConnection;
 use sqlx::{AssertSqlSafe, Column as _, Row as _};
 
@@ -13,7 +12,7 @@ use crate::stage::{LEDGER, SHOP, Stage};
 /// Present state of an order in the shop.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct OrderState {
-    id: u64,
+    pub(crate) id: u64,
     pub(crate) end: Option<End>,
     /// Time from the creation to the end.
     pub(crate) age_s: u64,
@@ -21,37 +20,6 @@ pub(crate) struct OrderState {
 
 /// Orders by number.
 type Orders = HashMap<String, OrderState>;
-
-/// Returns the ID of each order that still has to close, or whose trade still has to be closed or refunded, with the
-/// problem.
-pub(crate) async fn unsettled<S: ShopCode>(stage: &Stage, sales: &[Sale]) -> Vec<(u64, String)> {
-    let orders = orders::<S>(&mut stage.connect(SHOP).await.unwrap()).await;
-    let trades = stage.gateway.ledger().trades();
-    // An operator decides about a payment of several orders.
-    let decisions = "select trade_no from refunds where state = 'needs_person'";
-    let decisions: Vec<String> = sqlx::query_scalar(decisions).fetch_all(&stage.world.pool).await.unwrap();
-    let problem = |sale: &Sale| {
-        let found = orders.get(&sale.order.number)?;
-        let is_paid = matches!(sale.action, Action::Paid | Action::PaidUnrecorded);
-        let trade_no = S::trade_no(&sale.order);
-        let trade = trades.get(&trade_no).map(|trade| trade.state);
-        let text = match (found.end, trade) {
-            (None, _) if !is_paid => "waits",
-            (Some(_), Some(State::NotPaid)) => "has ended, but its trade is open",
-            (Some(_), Some(State::Paid)) if S::has_several_orders(&sale.order) && decisions.contains(&trade_no) => {
-                return None;
-            }
-            (Some(_), Some(State::Paid)) if !S::ACCEPTS_CLOSED || sale.action == Action::PaidUnrecorded => {
-                "has ended, but its payment was not refunded"
-            }
-            (None, Some(State::Refunded)) => "was paid, but its payment was refunded",
-            (Some(_), _) if is_paid && sale.payment == Payment::Early => "has ended, although it was paid",
-            _ => return None,
-        };
-        Some((found.id, format!("order {} {text}: {found:?}, {trade:?}, {sale:?}", found.id)))
-    };
-    sales.iter().filter_map(problem).collect()
-}
 
 /// Returns what Overdue has done about an order.
 pub(crate) async fn history(stage: &Stage, id: u64) -> String {
@@ -131,7 +99,13 @@ async fn replay<S: ShopCode>(
     if has_begun {
         S::begin_payment(ledger, &order).await?;
     }
+    if let Some(query) = S::TRADE
+        && !rows(shop, &format!("{query} '{}'", order.second_trade_no())).await?.is_empty()
+    {
+        S::begin_second_payment(ledger, &order).await?;
+    }
     let end = match sale.action {
+        _ if sale.has_cancelled_first => Some(End::Cancelled),
         Action::Nothing => Some(End::Closed),
         Action::Cancelled => Some(End::Cancelled),
         Action::CancelUnclear => Some(found.end.unwrap_or(End::Closed)),

@@ -6,6 +6,7 @@
 
 mod customers;
 mod ledger;
+mod money;
 mod outages;
 mod shop_code;
 mod shops;
@@ -18,7 +19,8 @@ use tests::{eventually, with_servers_put_back};
 use tokio_util::sync::CancellationToken;
 
 use crate::customers::{Action, Sale, sell};
-use crate::ledger::{differences, history, orders, unsettled};
+use crate::ledger::{differences, history, orders};
+use crate::money::{imbalance, unsettled};
 use crate::outages::{Kills, cause_outages, check};
 use crate::shop_code::{End, ShopCode};
 use crate::shops::{Litemall, Mall, Mall4j, Yudao};
@@ -30,7 +32,7 @@ const PATIENCE: Duration = Duration::from_mins(1);
 /// Maximum number of wrong rows that are printed.
 const PRINTED_MAX: usize = 40;
 
-const COLUMNS: [&str; 11] = [
+const COLUMNS: [&str; 12] = [
     "orders",
     "closed",
     "paid",
@@ -38,6 +40,7 @@ const COLUMNS: [&str; 11] = [
     "cancelled",
     "paid after the close",
     "refunded",
+    "operator",
     "kills of Overdue",
     "database",
     "broker",
@@ -84,6 +87,7 @@ async fn play<S: ShopCode>(seed: u64) -> Vec<String> {
     };
     let (sales, (kills, mut overdue)) = tokio::join!(selling, cause_outages(&stage, overdue, &mut server, seed, &end));
     let mut wrong = settle::<S>(&stage, &sales).await;
+    wrong.extend(imbalance(&stage).await);
     wrong.extend(differences::<S>(&stage, &sales).await);
     println!("{}", summary::<S>(&stage, &sales, kills).await);
     check(&mut overdue);
@@ -95,8 +99,17 @@ async fn play<S: ShopCode>(seed: u64) -> Vec<String> {
 
 /// Waits until everything is settled. Returns the rest after a minute without progress.
 async fn settle<S: ShopCode>(stage: &Stage, sales: &[Sale]) -> Vec<String> {
+    let lost = sales.iter().filter(|sale| sale.action == Action::PaidUnrecorded);
+    let lost: Vec<String> = lost.flat_map(|sale| [S::trade_no(&sale.order), sale.order.second_trade_no()]).collect();
+
     let (mut least, mut since) = (usize::MAX, Instant::now());
     loop {
+        // All callbacks have arrived, so the minute for which Overdue awaits them is skipped.
+        let skip = "update received_payments set received_at = now() - interval '1 minute'
+                    where trade_no in (select trade_no from received_payments
+                                       where reason = 'missed_by_shop' and trade_no = any($1) for update skip locked)";
+        sqlx::query(skip).bind(&lost).execute(&stage.world.pool).await.unwrap();
+
         let left = unsettled::<S>(stage, sales).await;
         if left.len() < least {
             (least, since) = (left.len(), Instant::now());
@@ -126,6 +139,7 @@ async fn summary<S: ShopCode>(stage: &Stage, sales: &[Sale], kills: Kills) -> St
         count(Action::Cancelled),
         late.count(),
         stage.gateway.ledger().refunds().len(),
+        stage.world.number("select count(*) from refunds where state = 'needs_person'").await as usize,
         kills.overdue,
         kills.database,
         kills.broker,

@@ -25,6 +25,13 @@ pub(crate) struct Order {
     pub(crate) points: u64,
 }
 
+impl Order {
+    /// Returns the number of a second trade, which sorts before the first.
+    pub(crate) fn second_trade_no(&self) -> String {
+        format!("A{}", self.number)
+    }
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Line {
     pub(crate) sku: u64,
@@ -66,11 +73,6 @@ pub(crate) trait ShopCode {
     const MISTAKES: Option<&str> = None;
     /// True if the shop marks an order as paid that has ended before.
     const ACCEPTS_CLOSED: bool = false;
-
-    /// Returns true if the checkout creates several orders with a common payment.
-    fn has_several_orders(_: &Order) -> bool {
-        false
-    }
     /// Number of transactions that record a payment.
     const PAYMENT_STEPS: usize = 1;
 
@@ -87,6 +89,11 @@ pub(crate) trait ShopCode {
 
     /// Begins the payment of an order that waits. The shop opens the trade after that.
     async fn begin_payment(shop: &mut MySqlConnection, order: &Order) -> sqlx::Result<()>;
+
+    /// Begins a further payment with another number, if the shop can have several per order.
+    async fn begin_second_payment(_: &mut MySqlConnection, _: &Order) -> sqlx::Result<()> {
+        Err(sqlx::Error::RowNotFound)
+    }
 
     /// Handles the gateway's message about a payment.
     async fn record_payment(shop: &mut MySqlConnection, order: &Order, step: usize) -> sqlx::Result<()>;

@@ -66,10 +66,6 @@ impl ShopCode for Mall4j {
         add_stock(shop, &[more], -1).await
     }
 
-    fn has_several_orders(order: &Order) -> bool {
-        sellers(order).len() > 1
-    }
-
     fn trade_no(order: &Order) -> String {
         format!("P{}", order.number)
     }

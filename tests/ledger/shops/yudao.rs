@@ -107,6 +107,15 @@ impl ShopCode for Yudao {
         must(shop, &attempt).await
     }
 
+    async fn begin_second_payment(shop: &mut MySqlConnection, order: &Order) -> sqlx::Result<()> {
+        let (id, trade_no) = (or_null(order.id), order.second_trade_no());
+        let attempt = format!(
+            "insert into pay_order_extension (no, order_id, channel_code, status)
+             select '{trade_no}', pay_order_id, 'alipay_wap', 0 from trade_order where id = {id} and status = 0"
+        );
+        must(shop, &attempt).await
+    }
+
     async fn record_payment(shop: &mut MySqlConnection, order: &Order, step: usize) -> sqlx::Result<()> {
         let (id, trade_no) = (order.id.unwrap_or_default(), Self::trade_no(order));
         if step == 0 {
