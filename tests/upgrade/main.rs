@@ -2,6 +2,7 @@
 //! version before, and says which one it is.
 
 mod broker;
+mod payments;
 
 use std::path::PathBuf;
 use std::time::Instant;
