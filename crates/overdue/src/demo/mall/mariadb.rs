@@ -27,6 +27,8 @@ PATH=$PATH:/usr/sbin
 cd "$1" || exit
 options="--innodb-log-file-size=8M --innodb-flush-log-at-trx-commit=0 $2"
 {
+    # With a trap, this shell exits only after the server, which writes files while it shuts down.
+    trap exit TERM
     mariadb-install-db --no-defaults --auth-root-authentication-method=normal --skip-test-db $options \
         --datadir="$1/data" --tmpdir="$1" &&
     mariadbd --no-defaults $options --skip-networking --init-file="$1/init.sql" --socket="$1/socket" \
