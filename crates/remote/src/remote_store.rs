@@ -71,8 +71,8 @@ impl RemoteStore {
         Ok(loaded)
     }
 
-    /// Returns the copy in place of an order that was deleted from the shop's tables, as long as it has trades to close.
-    /// A service may report an order as unknown by mistake, so its trades stay open.
+    /// Returns the copy in place of an order that was deleted from the shop's tables, as long as it has trades to
+    /// close. A service may report an order as unknown by mistake, so its trades stay open.
     async fn load_deleted(&self, items: &mut HashMap<OrderId, ItemReply<LoadedOrder>>) -> Result<(), StoreError> {
         let unknown = items.iter().filter(|(_, reply)| **reply == ItemReply::Unknown);
         let unknown: Vec<OrderId> = unknown.map(|(id, _)| id.clone()).collect();

@@ -23,7 +23,8 @@ pub trait Shop: Send + Sync + 'static {
     async fn close(&self, closings: &[CloseRequest], by: &Actor) -> Result<Settled, StoreError>;
 
     /// Reports payments to the shop. The outcome per order shows whether the payment has paid it (`Done`), or came
-    /// after it had ended (`Late`) or had been paid (`Twice`). A shop's tables cannot reply, so their outcome is `Observed`.
+    /// after it had ended (`Late`) or had been paid (`Twice`). A shop's tables cannot reply, so their outcome is
+    /// `Observed`.
     ///
     /// The orders in `revivable` also become paid if Overdue has closed them and their stock is available. A shop that
     /// cannot revive orders returns `Late` for them. After an error the result is unknown.

@@ -1,7 +1,7 @@
 //! Decisions about payments that need an operator: a payment is accepted for its order, or refunded.
 //!
-//! Such a payment waits as a row of `refunds` (`waiting_payment.rs`). A decision ends the row with the state `succeeded`,
-//! even if no money is refunded, and stores itself in `resolution`.
+//! Such a payment waits as a row of `refunds` (`waiting_payment.rs`). A decision ends the row with the state
+//! `succeeded`, even if no money is refunded, and stores itself in `resolution`.
 
 use order::{Money, Operator, OrderId, OrderStatus};
 use outbox::{OrderPaid, announce_gateway_payment};

@@ -1,7 +1,8 @@
 -- Refunds a payment at an operator's request. The caller has locked the order and the entry.
 -- $1: number of the entry in `refunds`. $2: operator, as part of a sentence. $3: reason.
 with entry as materialized (
-    select r.*, exists (select from orders o where o.id = (select r.order_id collate "default") and o.status::text = 'paid') as is_order_paid
+    select r.*, exists (select from orders o
+                        where o.id = (select r.order_id collate "default") and o.status::text = 'paid') as is_order_paid
     from refunds r where refund_no = $1
 ),
 -- The number of the refund follows from the payment, so that it cannot be refunded twice. If the order is unpaid, workers check whether the

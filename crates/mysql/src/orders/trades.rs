@@ -29,7 +29,7 @@ impl ShopDatabase {
     /// Returns the value of `paid_with` for those of these existing orders that have one.
     pub async fn paid_with(&self, ids: &[OrderId]) -> Result<HashMap<OrderId, String>, ShopError> {
         let orders = &self.file.orders;
-        let Some(paid_with) = &orders.paid_with else { return Ok(HashMap::new()) };
+        let Some(paid_with) = orders.paid_with.as_ref().filter(|_| !ids.is_empty()) else { return Ok(HashMap::new()) };
         let (id, table) = (&orders.id.text, &orders.table.text);
         let select = format!("select {id}\n, ({}\n) from {table}\n where {id}\n in (", paid_with.text);
 

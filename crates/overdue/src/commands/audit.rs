@@ -1,5 +1,5 @@
-//! `overdue audit`: prints each consistency rule of `store::audit` with the number of its violations, and the balance of
-//! the payments.
+//! `overdue audit`: prints each consistency rule of `store::audit` with the number of its violations, and the balance
+//! of the payments.
 
 use std::time::Duration;
 

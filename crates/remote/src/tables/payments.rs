@@ -115,8 +115,8 @@ impl ShopTables {
     }
 }
 
-/// Returns the payment of a paid order, given its value of `paid_with`. Without a value, a trade that is not queried may
-/// have paid the order.
+/// Returns the payment of a paid order, given its value of `paid_with`. Without a value, a trade that is not queried
+/// may have paid the order.
 fn identify(paid_with: Option<&str>, payment: &Payment, trades: &[ShopTrade], unqueried: &[String]) -> ShopRecord {
     let internal = trades.iter().filter(|trade| trade.gateway != payment.gateway && unqueried.contains(&trade.gateway));
     let mut internal = internal.map(|trade| &trade.trade_no).filter(|number| **number != payment.trade_no);

@@ -139,7 +139,8 @@ const CHECKS: [(&str, &str, &str); 20] = [
          where p.state = 'paid' and o.status = 'paid'
            and p.order_id in (select order_id from payments where state = 'paid' group by order_id having count(*) > 1)
            and not exists (select from refunds r
-                           where r.trade_no = p.trade_no and r.gateway = p.gateway and r.transaction_id = p.transaction_id
+                           where r.trade_no = p.trade_no and r.gateway = p.gateway
+                             and r.transaction_id = p.transaction_id
                              and (r.kind in ('refund', 'disputed') or r.resolution = 'resolved'))
            -- The shop refunds payments of remote orders that it has recorded itself.
            and not exists (select from order_book b join order_log l on l.order_id = o.id collate \"C\" and l.from_status = 'paid' and l.actor = 'shop'

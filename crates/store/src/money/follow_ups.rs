@@ -32,11 +32,12 @@ impl FollowUps {
 
     /// Returns payments that were not decided in time. Their ID is `None` if no such order exists.
     pub async fn undecided(&self, count_max: i64) -> Result<Vec<ReceivedPayment>, StoreError> {
-        let find =
-            "select (select o.id::text from orders o where o.id = (select m.order_id collate \"default\") limit 1) as order_id,
-                           account as gateway, trade_no, nullif(transaction_id, '') as transaction_id, amount_minor,
-                           currency, paid_at
-                    from received_payments m where decide_by <= statement_timestamp() order by decide_by limit $1";
+        let find = "
+            select (select o.id::text from orders o
+                    where o.id = (select m.order_id collate \"default\") limit 1) as order_id,
+                   account as gateway, trade_no, nullif(transaction_id, '') as transaction_id, amount_minor,
+                   currency, paid_at
+            from received_payments m where decide_by <= statement_timestamp() order by decide_by limit $1";
 
         let rows = self.client.query(find, &[&count_max]).await?;
         Ok(rows.iter().map(received_payment).collect::<Result<_, _>>()?)

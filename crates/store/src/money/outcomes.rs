@@ -3,12 +3,11 @@
 use database::Client;
 use order::{Money, OrderId};
 use postgres_from_row::FromRow;
-use serde::Serialize;
 
 use crate::StoreError;
 
 /// Payment that a gateway has reported, with its current outcome.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, FromRow)]
+#[derive(Debug, Clone, PartialEq, Eq, FromRow)]
 pub struct PaymentStatus {
     /// Name of the gateway.
     pub gateway: String,
@@ -48,6 +47,5 @@ pub async fn payments_of_order(client: &Client, id: &OrderId) -> Result<Vec<Paym
         where current.outcome is distinct from 'duplicate'
         order by m.received_at";
 
-    let rows = client.query(list, &[&id.as_str()]).await?;
-    Ok(rows.iter().map(PaymentStatus::try_from_row).collect::<Result<_, _>>()?)
+    Ok(client.query_as(list, &[&id.as_str()]).await?)
 }

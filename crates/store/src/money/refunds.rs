@@ -45,8 +45,8 @@ pub struct DueRefund {
     pub age: Duration,
     /// True if the shop has since marked the order as paid with this payment, so that the refund must not be requested.
     pub is_kept: bool,
-    /// True if the order was unpaid when the refund was created, and no operator has retried the refund. The worker then
-    /// checks whether the shop has marked the order as paid after all, before it requests the refund.
+    /// True if the order was unpaid when the refund was created, and no operator has retried the refund. The worker
+    /// then checks whether the shop has marked the order as paid after all, before it requests the refund.
     pub is_late: bool,
 }
 

@@ -43,8 +43,8 @@ pub enum NotificationError {
 }
 
 impl NotificationOutcome {
-    /// Combines the results for the orders of one notification. After errors, `Unchanged` takes precedence, because that
-    /// order stayed pending: `api/src/notify.rs` handles it separately.
+    /// Combines the results for the orders of one notification. After errors, `Unchanged` takes precedence, because
+    /// that order stayed pending: `api/src/notify.rs` handles it separately.
     pub(crate) fn of_all(results: Vec<Result<Self, NotificationError>>) -> Result<Self, NotificationError> {
         let outcomes = results.into_iter().collect::<Result<Vec<_>, _>>()?;
         let unchanged = outcomes.iter().find(|outcome| matches!(outcome, Self::Credited(_, PaymentOutcome::Unchanged)));

@@ -1,7 +1,7 @@
 //! Notifications: the HTTP requests by which a gateway reports a payment or a refund. To credit a trade is to record
-//! its payment for its order. `take` verifies a notification and stores its payments, `credit_trade` finds the orders of
-//! each trade, and `credit` checks the trade against one order and has the payment decided. After an error, the gateway
-//! sends the notification again.
+//! its payment for its order. `take` verifies a notification and stores its payments, `credit_trade` finds the orders
+//! of each trade, and `credit` checks the trade against one order and has the payment decided. After an error, the
+//! gateway sends the notification again.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

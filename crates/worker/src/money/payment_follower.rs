@@ -65,7 +65,11 @@ impl PaymentFollower {
             if *is_accepted {
                 self.pass_to_shop(id, recheck).await?;
             } else if is_paid && self.follow_ups.report_paid_order(refund_no).await? {
-                tracing::error!(order = %id, refund = refund_no, "an order is marked as paid, but its payment is refunded");
+                tracing::error!(
+                    order = %id,
+                    refund = refund_no,
+                    "an order is marked as paid, but its payment is refunded"
+                );
             }
         }
         Ok(())

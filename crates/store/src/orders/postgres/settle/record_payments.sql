@@ -92,7 +92,7 @@ dated as materialized (
                             and r.kind in ('refund', 'disputed') and r.resolution is distinct from 'accepted' offset 0)
         limit 1) kept on true
 ),
--- This part and the next have the five inputs of the decision table.
+-- `placed` and `facts` have the five inputs of the decision table.
 placed as materialized (
     select dated.*,
            case
@@ -175,7 +175,7 @@ judged as materialized (
            history = 'settled' or outcome = 'applied' or (report in ('valid', 'joint') and order_state <> 'missed') as is_final,
            -- The shop's own notification gets a minute to arrive.
            reason = 'missed_by_shop' and least(paid_at, received_at) > (select now from clock) - interval '1 minute' as is_awaited,
-           -- This setting keeps the trigger on `orders` from logging the change as one made by hand.
+           -- `overdue.writes_log` keeps the trigger on `orders` from logging the change as one made by hand.
            case when reason in ('revived', 'recorded_by_shop') then set_config('overdue.writes_log', 'on', true) end as setting
     from facts,
          lateral (select case when id = any((select ids from revivals)::text[]) then 'revivable' else order_state end as state offset 0) final,
