@@ -92,8 +92,8 @@ fn run(world: &World) -> Process {
 
 /// Runs a client of PostgreSQL, of the version of its server.
 async fn postgres(program: &str, arguments: &[&str]) {
-    let folder = std::env::var("OVERDUE_PG_BIN").unwrap_or_default();
-    let output = Command::new(Path::new(&folder).join(program))
+    let folder = tests::script("local", &["postgres-bin"]).await;
+    let output = Command::new(Path::new(folder.trim_end()).join(program))
         .args(arguments)
         .output()
         .await
