@@ -17,6 +17,7 @@ mod database;
 mod database_setup;
 mod decisions;
 mod deployments;
+mod dev;
 mod doctor;
 mod doctor_advice;
 mod documents;

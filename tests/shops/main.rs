@@ -11,6 +11,7 @@ mod closes;
 mod connections;
 mod costs;
 mod demo;
+mod dev;
 mod faults;
 mod identity;
 mod locks;

@@ -7,6 +7,7 @@
 mod cluster;
 mod counted;
 mod customers;
+mod dev_folder;
 mod endpoints;
 mod eventually;
 mod foreign;
@@ -32,6 +33,7 @@ mod world;
 pub use cluster::Cluster;
 pub use counted::Counted;
 pub use customers::{Customers, Shop};
+pub use dev_folder::DevFolder;
 pub use endpoints::{ENDPOINT_KEY, EndpointFile, endpoint};
 pub use eventually::{eventually, eventually_within, until_none_is_left};
 pub use foreign::{Foreign, ParkedMessage};

@@ -8,8 +8,9 @@ use crate::commands::{
     refunds, shop, stock, timer, topology, vectors, watch, webhook,
 };
 use crate::failure::{EXIT_CODES, Failure};
+use crate::private_servers::supervisor;
 use crate::settings::{AuthoritySettings, LogSettings};
-use crate::{demo, doctor, run};
+use crate::{demo, dev, doctor, run};
 
 /// Location of the pages that messages name.
 const MANUAL: &str = "Manual:
@@ -31,6 +32,8 @@ pub(crate) struct Cli {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
+    /// Run Overdue with a private PostgreSQL and RabbitMQ, for development
+    Dev(Box<dev::Args>),
     /// Apply the database schema of this version
     Migrate(migrate::Args),
     /// Create, verify or print the exchanges, queues and bindings that Overdue needs in RabbitMQ
@@ -89,8 +92,11 @@ pub(crate) enum Command {
     Man(manual::ManArgs),
     /// Read a password from standard input, and print its hash for the console's users file
     ConsolePassword,
-    /// Simulate a shop whose orders are paid, cancelled or closed
+    /// Simulate a shop whose orders are paid, cancelled or closed. Without URLs, it starts temporary servers
     Demo(demo::Args),
+    /// Run the servers of `dev` or `demo` until standard input closes
+    #[command(name = supervisor::COMMAND, hide = true)]
+    Supervisor(supervisor::Args),
 }
 
 impl Command {
@@ -105,11 +111,13 @@ impl Command {
                 | Self::Completions(_)
                 | Self::Man(_)
                 | Self::ConsolePassword
+                | Self::Supervisor(_)
         )
     }
 
     pub(crate) async fn run(self) -> Result<(), Failure> {
         match self {
+            Self::Dev(args) => dev::run(*args).await,
             Self::Migrate(args) => migrate::run(&args).await,
             Self::Topology(args) => topology::run(args).await,
             Self::Run(args) => run::run(&args).await,
@@ -133,7 +141,8 @@ impl Command {
             Self::Completions(args) => manual::print_completions(&args, Cli::command()),
             Self::Man(args) => manual::write_pages(&args, Cli::command()),
             Self::ConsolePassword => console_password::run(),
-            Self::Demo(args) => demo::run(&args).await,
+            Self::Demo(args) => demo::run(args).await,
+            Self::Supervisor(args) => Ok(supervisor::run(args)?),
         }
     }
 }

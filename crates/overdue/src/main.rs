@@ -4,6 +4,7 @@ mod cli;
 mod commands;
 mod copied_database;
 mod demo;
+mod dev;
 mod doctor;
 mod failure;
 mod gateways;
@@ -11,6 +12,7 @@ mod log_filter;
 mod order_location;
 mod output;
 mod ownership;
+mod private_servers;
 mod renewed_gateway;
 mod run;
 mod servers;
@@ -40,7 +42,7 @@ async fn execute() -> Result<(), Failure> {
     // The company's certificate authorities are installed before telemetry, because an HTTP client reads them when it
     // is created, and telemetry creates the first client. `ignored` has a reason for each unusable certificate.
     let ignored = if cli.command.uses_servers() { cli.authorities.install()? } else { Vec::new() };
-    let telemetry = telemetry::init(&cli.log, matches!(cli.command, Command::Demo(_)))?;
+    let telemetry = telemetry::init(&cli.log, matches!(cli.command, Command::Demo(_) | Command::Dev(_)))?;
     for flag in exposed_flags {
         let advice = "set its variable, or name a file that holds it";
         tracing::warn!(flag, "a secret on the command line can be read by every user of this machine: {advice}");

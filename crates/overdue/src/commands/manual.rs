@@ -67,7 +67,8 @@ mod tests {
         let shown = command.get_arguments().filter(|argument| !argument.is_hide_set());
         let variables = shown.filter_map(Arg::get_env);
         let own = variables.map(|variable| (variable.to_str().unwrap().to_owned(), text.clone()));
-        own.chain(command.get_subcommands().flat_map(|command| variables_of(command, folder))).collect()
+        let with_pages = command.get_subcommands().filter(|command| !command.is_hide_set());
+        own.chain(with_pages.flat_map(|command| variables_of(command, folder))).collect()
     }
 
     /// Gives the same variable to all arguments that have one.

@@ -2,7 +2,7 @@ use std::path::PathBuf;
 
 use clap::ValueEnum;
 
-use crate::settings::{BrokerSettings, DatabaseSettings, ManagementSettings, ShopDatabaseSettings};
+use crate::settings::{BrokerSettings, DatabaseSettings, ManagementSettings, ProgramSettings, ShopDatabaseSettings};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -12,6 +12,8 @@ pub(crate) struct Args {
     pub(super) broker: BrokerSettings,
     #[command(flatten)]
     pub(super) management: ManagementSettings,
+    #[command(flatten)]
+    pub(super) programs: ProgramSettings,
     /// Shop with tables of its own; default: a shop whose orders are in Overdue's tables
     #[arg(long, value_name = "SHOP")]
     pub(super) shop: Option<KnownShop>,

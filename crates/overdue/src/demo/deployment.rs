@@ -1,6 +1,5 @@
 //! Overdue as the demo runs it: all roles in this process.
 
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use broker::Broker;
@@ -33,9 +32,6 @@ pub(super) struct Deployment {
 
 /// Roles that run in the demo: all except the HTTP API.
 const ROLES: [Role; 5] = [Role::Relay, Role::Worker, Role::Sweep, Role::Webhooks, Role::Console];
-
-/// Address of the console, unless its port is in use.
-const CONSOLE: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 8080);
 
 /// Delay of closes that the audit at the end allows.
 const GRACE: Duration = Duration::from_secs(5);
@@ -72,7 +68,7 @@ impl Deployment {
             timers: defaults()?,
             webhooks,
         };
-        let http = HttpSettings::preferring(CONSOLE, args.management.clone());
+        let http = HttpSettings::preferring(HttpSettings::LOCAL, args.management.clone());
         // The first signal stops the arrival of customers, the second one the process.
         let closing = CancellationToken::new();
         watch_signals(&closing)?;

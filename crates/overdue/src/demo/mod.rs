@@ -18,8 +18,24 @@ pub(crate) use self::args::Args;
 use self::args::KnownShop;
 use crate::failure::Failure;
 use crate::output::print;
+use crate::private_servers::PrivateServers;
 
-pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
+pub(crate) async fn run(mut args: Args) -> Result<(), Failure> {
+    if args.database.is_set() || args.broker.is_set() {
+        return play(&args).await;
+    }
+
+    let servers = PrivateServers::temporary(&args.programs).await?;
+    args.database.set_url(servers.state.database_url());
+    args.broker.set_url(servers.state.amqp_url());
+    args.management.set_url(servers.state.management_url());
+
+    let outcome = play(&args).await;
+    servers.stop().await?;
+    outcome
+}
+
+async fn play(args: &Args) -> Result<(), Failure> {
     let report = match args.shop {
         None if !args.watch => overdue_tables::play(args).await?,
         None | Some(KnownShop::Mall) => mall::play(args).await?,

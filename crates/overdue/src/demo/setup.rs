@@ -18,31 +18,19 @@ const ORDERS: &str = "^demo-[0-9a-f]{12}-[0-9]+$";
 /// of its payment gateways.
 const EXCLUSIVE_ROLES: [&str; 3] = ["relay", "worker", "sweep"];
 
-/// Commands that create a database for the demo.
-const DATABASE_ADVICE: &str = "\
-The demo needs a PostgreSQL database on this machine:
-  sudo -u postgres createuser --pwprompt overdue
-  sudo -u postgres createdb --owner overdue overdue
-  export OVERDUE_DATABASE_URL='postgres://overdue:PASSWORD@127.0.0.1:5432/overdue'";
-
-/// Commands that create a virtual host for the demo.
-const BROKER_ADVICE: &str = "\
-The demo needs a virtual host of RabbitMQ on this machine:
-  sudo rabbitmqctl add_user overdue PASSWORD
-  sudo rabbitmqctl add_vhost overdue
-  sudo rabbitmqctl set_permissions --vhost overdue overdue '.*' '.*' '.*'
-  export OVERDUE_AMQP_URL='amqp://overdue:PASSWORD@127.0.0.1:5672/overdue'";
+/// Advice if a server of the user is not set or cannot be reached.
+const SERVER_ADVICE: &str =
+    "Set both OVERDUE_DATABASE_URL and OVERDUE_AMQP_URL, or neither: the demo then starts temporary servers.";
 
 /// Checks that both servers run on this machine and that no other process works there, and migrates the database.
 pub(super) async fn check(args: &Args) -> Result<Broker, Failure> {
-    let advise_database = |failure: Failure| failure.with_advice(DATABASE_ADVICE);
-    let advise_broker = |failure: Failure| failure.with_advice(BROKER_ADVICE);
-    let address = args.database.url().map_err(advise_database)?;
-    let broker = servers::unprobed_broker(&args.broker, "demo").map_err(advise_broker)?;
+    let advise = |failure: Failure| failure.with_advice(SERVER_ADVICE);
+    let address = args.database.url().map_err(advise)?;
+    let broker = servers::unprobed_broker(&args.broker, "demo").map_err(advise)?;
     refuse_other_machine(args, address.is_local(), &address.address())?;
     refuse_other_machine(args, broker.is_local(), broker.address())?;
-    let mut database = servers::database(&args.database).await.map_err(advise_database)?;
-    broker.probe().await.map_err(Failure::from).map_err(advise_broker)?;
+    let mut database = servers::database(&args.database).await.map_err(advise)?;
+    broker.probe().await.map_err(Failure::from).map_err(advise)?;
     database::migrate(&mut database).await?;
     // Dropping the connection releases the lock of the migration.
     drop(database);

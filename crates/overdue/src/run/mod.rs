@@ -32,19 +32,19 @@ pub(crate) use self::roles::Roles;
 #[derive(Debug, Clone, clap::Args)]
 pub(crate) struct Args {
     #[command(flatten)]
-    roles: RoleSettings,
+    pub(crate) roles: RoleSettings,
     #[command(flatten)]
-    lanes: LaneSettings,
+    pub(crate) lanes: LaneSettings,
     #[command(flatten)]
-    http: HttpSettings,
+    pub(crate) http: HttpSettings,
     #[arg(long, variable = env::OVERDUE_ONLY, value_delimiter = ',', value_name = "ROLE,...")]
-    only: Vec<Role>,
+    pub(crate) only: Vec<Role>,
     #[arg(long, variable = env::OVERDUE_SHUTDOWN_TIMEOUT, value_name = "DURATION")]
     #[arg(default_value_t = HumanDuration(SHUTDOWN_TIMEOUT), value_parser = positive)]
-    shutdown_timeout: HumanDuration,
+    pub(crate) shutdown_timeout: HumanDuration,
     /// Interval between progress summaries in the log
     #[arg(long, hide = true, default_value_t = HumanDuration(REPORT_EVERY), value_parser = positive)]
-    report_every: HumanDuration,
+    pub(crate) report_every: HumanDuration,
 }
 
 /// Time allowed for the roles to finish their work after the first signal.

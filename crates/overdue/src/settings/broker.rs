@@ -37,6 +37,12 @@ pub(crate) struct ManagementSettings {
 }
 
 impl BrokerSettings {
+    /// Replaces the URL by that of a private server.
+    pub(crate) fn set_url(&mut self, url: String) {
+        self.amqp_url = Some(url.into());
+        self.amqp_url_file = None;
+    }
+
     pub(crate) fn url(&self) -> Result<SecretString, Failure> {
         let variables = [env::OVERDUE_AMQP_URL, env::OVERDUE_AMQP_URL_FILE];
         let url = value_or_file(&self.amqp_url, &self.amqp_url_file, variables)?.map(bare_url);
@@ -54,6 +60,12 @@ impl BrokerSettings {
 }
 
 impl ManagementSettings {
+    /// Replaces the URL by that of a private server.
+    pub(crate) fn set_url(&mut self, url: String) {
+        self.management_url = Some(url.into());
+        self.management_url_file = None;
+    }
+
     /// Returns a client of the management API, if the settings name its URL.
     pub(crate) fn management(&self) -> Result<Option<Management>, Failure> {
         let variables = [env::OVERDUE_MANAGEMENT_URL, env::OVERDUE_MANAGEMENT_URL_FILE];

@@ -24,6 +24,12 @@ pub(crate) struct DatabaseSettings {
 }
 
 impl DatabaseSettings {
+    /// Replaces the URL by that of a private server.
+    pub(crate) fn set_url(&mut self, url: String) {
+        self.database_url = Some(url.into());
+        self.database_url_file = None;
+    }
+
     /// Returns these settings with a statement timeout of `limit` at most.
     pub(crate) fn within(&self, limit: Duration) -> Self {
         Self { statement_timeout: HumanDuration(self.statement_timeout.0.min(limit)), ..self.clone() }

@@ -50,6 +50,14 @@ variables! {
     OVERDUE_CA_FILE,
 }
 
+// Private servers of `dev` and `demo`
+variables! {
+    /// Folder with PostgreSQL's `postgres`, `initdb` and `psql`; default: search PATH and the folders of packages.
+    OVERDUE_PG_BIN,
+    /// Folder with `rabbitmq-server`; default: search PATH and the folders of packages.
+    OVERDUE_RABBITMQ_BIN,
+}
+
 // Process
 variables! {
     /// Roles to run; by default all that the settings allow. `api` and `console` need `--listen`.

@@ -1,4 +1,4 @@
-use std::net::SocketAddr;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
 use api::Token;
@@ -35,6 +35,15 @@ pub(crate) struct HttpSettings {
 }
 
 impl HttpSettings {
+    /// Address that `dev` and `demo` prefer.
+    pub(crate) const LOCAL: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 8080);
+
+    /// Without an address, serves HTTP at [`Self::LOCAL`], or at another port if that one is in use.
+    pub(crate) fn listen_locally_by_default(&mut self) {
+        self.allows_other_port = self.listen.is_none();
+        self.listen.get_or_insert(Self::LOCAL);
+    }
+
     /// Returns settings that serve HTTP without a token, at this address or at another port if that one is in use.
     pub(crate) fn preferring(address: SocketAddr, management: ManagementSettings) -> Self {
         Self { listen: Some(address), allows_other_port: true, management, ..Self::default() }

@@ -73,6 +73,11 @@ impl ShopSettings {
         Ok(Self { shop_file: Some(file), database, ..defaults()? })
     }
 
+    /// Returns true if the orders are in the shop's database or service.
+    pub(crate) fn is_set(&self) -> bool {
+        self.shop_file.is_some() || self.shop_url.is_some()
+    }
+
     /// Returns the shop's database as the shop file describes it, or `None` if no shop file is set.
     pub(crate) fn tables(&self) -> Result<Option<ShopDatabase>, Failure> {
         let Some(file) = &self.shop_file else { return Ok(None) };

@@ -1,0 +1,36 @@
+//! `overdue dev` with a shop file.
+
+use tests::{DevFolder, World, eventually};
+
+use crate::shop::Shop;
+use crate::watch::add_order;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_shop_is_only_watched_until_close_is_given() {
+    let world = World::without_broker().await;
+    let shop = Shop::open(&world, "mall").await;
+    shop.allow_backdating();
+    add_order(&shop, 201, 130.0).await;
+    let tables = shop.tables().await;
+
+    let folder = DevFolder::create();
+    std::fs::copy(shop.file(), folder.path().join("shop.toml")).unwrap();
+    let start = async |flags: &[&str]| {
+        let mut command = folder.overdue(&["dev", "--shop-file", "shop.toml"]);
+        command.args(flags).env("OVERDUE_SHOP_DATABASE_URL", shop.url());
+        DevFolder::start(command).await
+    };
+
+    let dev = start(&[]).await;
+    // The settings also work in another folder. `watch` exits with 1 if it has findings.
+    let report = async || folder.second_terminal("cd /; overdue watch --json || test $? = 1").await;
+    eventually("the watch has the overdue order", async || report().await.contains(r#""close_at_once": 1"#)).await;
+    dev.stop().await;
+    assert_eq!(shop.tables().await, tables);
+
+    let dev = start(&["--close"]).await;
+    let status = async || shop.texts("select concat(status) from oms_order where id = 201").await;
+    eventually("the order is closed", async || status().await == ["4"]).await;
+    dev.stop().await;
+    world.close().await;
+}
