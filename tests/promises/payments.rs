@@ -348,9 +348,9 @@ async fn a_gateway_that_is_down_for_a_while_costs_no_attempts() {
     let scene = Scene::asking(GatewaySettings { attempts_max: 3, tries: 1, ..impatient() }).await;
     scene.simulator.outage(Some(Mishap::LoseRequest));
     let orders = join_all((0..60).map(async |_| scene.order(&[]).await)).await;
-    for order in &orders {
-        scene.due(order).await;
-    }
+    // One message, because an order that arrives alone can use its attempts before enough failures show the outage.
+    let entries: Vec<_> = orders.iter().map(|order| serde_json::json!({ "id": order.id.as_str() })).collect();
+    scene.foreign.due_now(serde_json::json!({ "v": 1, "orders": entries }).to_string().as_bytes()).await;
     eventually("every order was held several times", async || scene.worker.counted().gateway_held >= 400).await;
     let held = scene.worker.counted();
     assert_eq!((held.parked, held.closed, held.paid), (0, 0, 0));
