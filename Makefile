@@ -3,12 +3,14 @@
 # Every target that needs servers brings them up first and runs with their settings.
 LOCAL := scripts/local run
 CARGO := cargo
-# Builds the program and the simulator of payment gateways, and prints their folder.
-PROGRAMS := scripts/build --package overdue --package overdue-gateway-sim
+# Builds the program and the simulator of payment gateways, and prints their folder. `--examples` builds nothing more, but gives the
+# dependencies the features that they have in tests, so that `make test` does not compile them again.
+PROGRAMS := scripts/build --bins --examples
 # A first build is faster without, and takes half the disk. To work on the code, set it to 1.
 export CARGO_INCREMENTAL ?= 0
-# Tests wait for deadlines most of their time, so that four a core keep it busy.
-TESTS := RUST_TEST_THREADS=$$(($$(nproc) * 4)) $(LOCAL) $(CARGO) test
+# Eight tests keep two cores busy. Many more would exhaust the connections of PostgreSQL.
+TESTS := RUST_TEST_THREADS=$${RUST_TEST_THREADS:-8} $(LOCAL) $(CARGO) test
+SKIP_SLOW := $$(sed -n 's/^[a-z]/--skip &/p' tests/slow.txt)
 BENCH := scripts/bench
 # Stops the servers that a killed `make guards` has left.
 GUARDS_DOWN := test ! -d .local/guards || OVERDUE_LOCAL_DIR="$$PWD/.local/guards" scripts/local down
@@ -61,8 +63,8 @@ else
 	programs=$$($(PROGRAMS)) && scripts/local run-apart $(or $(SHOP),mall) "$$programs/overdue" demo --shop $(or $(SHOP),mall) $(if $(WATCH),--watch)
 endif
 
-test: build ## run the tests that need only RabbitMQ and PostgreSQL (ten minutes with the build, six without)
-	$(TESTS) --tests --no-fail-fast -- --skip extra::
+test: build ## run the fast tests, which need only RabbitMQ and PostgreSQL
+	$(TESTS) --tests --no-fail-fast -- --skip extra:: $(SKIP_SLOW)
 
 test-all: build ## run all other tests (an hour; installs languages and tools); PARTS="console deploy" selects some
 	scripts/test-all $(PARTS)
@@ -105,7 +107,7 @@ test-broker-upgrade: build ## replace RabbitMQ 4.0 by 4.3 while Overdue runs (ne
 
 test-servers: build ## test with the servers of another Debian release: DEBIAN=forky or trixie (needs root)
 	servers="$$(scripts/debian $(DEBIAN))" && export $$servers && trap 'scripts/local down' EXIT && \
-	$(TESTS) --tests --no-fail-fast -- --skip extra:: && OVERDUE_TEST_FAILOVER=all scripts/test-all promises faults failover
+	$(TESTS) --tests --test faults --no-fail-fast -- --skip extra:: && OVERDUE_TEST_FAILOVER=all scripts/test-all promises faults failover
 
 test-rabbitmq-4: ## same as `make test-servers DEBIAN=trixie`
 	$(MAKE) test-servers DEBIAN=trixie
@@ -129,8 +131,7 @@ check: ## check formatting, lints, documentation, dependencies and licences
 	$(CARGO) clippy --workspace --test '*' --features overdue/otel -- --deny warnings
 	RUSTDOCFLAGS='--deny warnings' $(CARGO) doc --workspace --features overdue/otel --no-deps --document-private-items
 	$(CARGO) check --locked --manifest-path fuzz/Cargo.toml
-	scripts/local need shellcheck shellcheck
-	shellcheck scripts/check-api scripts/last-release
+	scripts/lint
 	scripts/check-layers
 	scripts/check-circles
 	scripts/check-licences

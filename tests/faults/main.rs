@@ -3,8 +3,8 @@
 //! The last seven are no faults of ours but foreign neighbours; the table shows how late the shop's own orders were closed
 //! beside them.
 //!
-//! `make test` kills everything once, `make test-all` does each scenario once, and `make faults` does each often. The servers that are
-//! killed are the private ones of `make up`.
+//! In `make test-all`, the part `slow` kills everything once, and the part `faults` does each scenario once. `make faults` does each often.
+//! The servers that are killed are the private ones of `make up`.
 
 mod neighbours;
 mod scenarios;

@@ -238,7 +238,7 @@ async fn every_word_of_the_contract_is_understood() {
 /// `overdue gateway verify` against a service that keeps the contract, and against ones that break it.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payment_service_is_proved() {
-    let (world, simulator) = (World::bare(&[]).await, simulator().await);
+    let (world, simulator) = (World::without_broker().await, simulator().await);
     let verify = async |arguments: &[&str]| {
         let mut command = world.command(&[&["gateway", "verify", "--json"], arguments].concat());
         command

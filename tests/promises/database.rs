@@ -59,7 +59,7 @@ pub(crate) fn fact<'a>(facts: &'a [(&'static str, String)], name: &str) -> &'a s
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_form_of_an_address_reaches_the_server_through_both_drivers() {
-    let world = World::bare(&[]).await;
+    let world = World::without_broker().await;
     let (login, database, target) = (login(&world), &world.vhost, server(&world.database_url));
     let six = Proxy::between("::1", &target).await.port();
     let dead = Proxy::to(&target).await;
@@ -151,7 +151,7 @@ async fn a_client_certificate_is_shown_to_both_servers() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_cannot_be_honoured_is_refused_by_its_name() {
-    let world = World::bare(&[]).await;
+    let world = World::without_broker().await;
     let refusal = async |prepare: &dyn Fn(&mut Command)| {
         let mut command = world.command(&["audit"]);
         prepare(&mut command);
@@ -190,7 +190,7 @@ async fn what_cannot_be_honoured_is_refused_by_its_name() {
 /// A server that takes writes no more, though it keeps its connections: such as one whose disk is full at a provider.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_connection_whose_server_takes_no_writes_any_more_is_dialled_anew() {
-    let world = World::bare(&[]).await;
+    let world = World::without_broker().await;
     let settings = PoolSettings { connections_max: 1, statement_timeout: ANSWER_TIMEOUT, purpose: Purpose::Settle };
     let pool = SqlxPool::new(&world.url(), &settings).unwrap();
     let client = Client::new(&world.url(), &settings).unwrap();
@@ -230,7 +230,7 @@ async fn a_connection_whose_server_takes_no_writes_any_more_is_dialled_anew() {
 /// A transaction that is dropped must not keep its rows locked until its connection is used again.
 #[tokio::test(flavor = "multi_thread")]
 async fn what_was_begun_and_given_up_is_rolled_back_at_once() {
-    let world = World::bare(&[]).await;
+    let world = World::without_broker().await;
     world.stock("tea", 1).await;
     // Long enough for the server not to end it by itself.
     let statement_timeout = Duration::from_mins(30);

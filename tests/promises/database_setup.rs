@@ -86,7 +86,7 @@ async fn an_audit_has_no_statement_timeout() {
 /// Other users than the one that runs the check have these faults.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_advice_about_lost_and_hidden_rows_and_refused_orders_ends_them() {
-    let world = World::bare(&[]).await;
+    let world = World::without_broker().await;
     let (role, user) = (format!("overdue_{}", world.vhost), format!("{}_worker_1", world.vhost));
     world
         .execute(&format!(
@@ -110,7 +110,7 @@ async fn the_advice_about_lost_and_hidden_rows_and_refused_orders_ends_them() {
 /// Roles belong to all databases of a server. What PUBLIC may do here does not make a role one of this database.
 #[tokio::test(flavor = "multi_thread")]
 async fn roles_that_only_another_database_uses_lack_no_rights() {
-    let world = World::bare(&[]).await;
+    let world = World::without_broker().await;
     let create = "do $$ begin create role overdue_mirror; exception when duplicate_object then null; end $$";
     world.execute(create).await;
     let findings = store::setup_findings(&world.client(1, Purpose::Shop)).await.unwrap();

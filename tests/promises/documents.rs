@@ -1,6 +1,7 @@
 //! Lists that a document repeats are compared with the code that owns them.
 
-use std::collections::BTreeSet;
+use std::cell::RefCell;
+use std::collections::{BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
 
 use order::{EventKind, ParkReason, TimeoutKind};
@@ -11,7 +12,15 @@ use tests::{World, read, repository, script};
 
 /// The first group of every match.
 fn all(pattern: &str, text: &str) -> BTreeSet<String> {
-    Regex::new(pattern).unwrap().captures_iter(text).map(|found| found[1].to_owned()).collect()
+    thread_local! {
+        /// Compiling a pattern takes longer than searching a file, and some tests search hundreds of files.
+        static COMPILED: RefCell<HashMap<String, Regex>> = RefCell::default();
+    }
+
+    COMPILED.with_borrow_mut(|compiled| {
+        let regex = compiled.entry(pattern.to_owned()).or_insert_with(|| Regex::new(pattern).unwrap());
+        regex.captures_iter(text).map(|found| found[1].to_owned()).collect()
+    })
 }
 
 fn names<T: Copy>(kinds: &[T], name: fn(T) -> &'static str) -> BTreeSet<String> {
@@ -40,7 +49,7 @@ fn the_runbook_has_every_reason_for_parking_with_its_advice() {
 
 #[tokio::test]
 async fn events_are_the_same_in_code_table_function_and_description() {
-    let world = World::bare(&[]).await;
+    let world = World::without_broker().await;
     let expected = names(&EventKind::ALL, EventKind::as_str);
     let check = "select string_agg(pg_get_constraintdef(oid), ' ') from pg_constraint
                  where conrelid = 'outbox'::regclass and pg_get_constraintdef(oid) like '%order.closed%'";
@@ -63,7 +72,7 @@ async fn events_are_the_same_in_code_table_function_and_description() {
 
 #[tokio::test]
 async fn kinds_are_the_same_in_code_and_table() {
-    let world = World::bare(&[]).await;
+    let world = World::without_broker().await;
     let comment = "select col_description('outbox'::regclass, attnum) from pg_attribute
                    where attrelid = 'outbox'::regclass and attname = 'kind'";
     let comment: String = sqlx::query_scalar(comment).fetch_one(&world.pool).await.unwrap();
@@ -71,23 +80,26 @@ async fn kinds_are_the_same_in_code_and_table() {
     world.close().await;
 }
 
-/// At most 35, so that an operator can read them all; settings of one gateway or of the shop's service, and forms that read from a file are not counted.
+/// At most 35, so that an operator can read them all; settings of one gateway, of the shop's service or of
+/// `overdue dev`, and forms that read from a file are not counted.
 #[tokio::test]
 async fn every_setting_is_in_the_manual_with_its_default() {
-    let world = World::bare(&[]).await;
+    let world = World::without_broker().await;
     let mut help = String::new();
-    for command in ["run", "doctor", "demo", "audit"] {
+    for command in ["run", "doctor", "demo", "dev", "audit"] {
         help += &String::from_utf8(world.overdue(&[command, "--help"]).await.stdout).unwrap();
     }
     let known = all(r"\[env: (OVERDUE_[A-Z0-9_]+)", &help);
-    let page = read("docs/operations.md") + &read("docs/payments.md");
+    let page = read("docs/operations.md") + &read("docs/payments.md") + &read("docs/dev.md");
     let mut written = all(r"`(OVERDUE_[A-Z0-9_]+)`", &page);
     written.retain(|name| !name.starts_with("OVERDUE_PREVIOUS_"));
     assert_eq!(written, known);
     let read_from_file = |name: &str| name.strip_suffix("_FILE").is_some_and(|value| known.contains(value));
     let of_a_gateway =
         |name: &str| ["WECHAT_", "ALIPAY_", "HTTP_GATEWAY_", "_SHOP_"].iter().any(|gateway| name.contains(gateway));
-    let counted = known.iter().filter(|name| !read_from_file(name) && !of_a_gateway(name)).count();
+    let of_private_servers = |name: &str| ["OVERDUE_PG_BIN", "OVERDUE_RABBITMQ_BIN"].contains(&name);
+    let counted =
+        known.iter().filter(|name| !read_from_file(name) && !of_a_gateway(name) && !of_private_servers(name)).count();
     assert!(counted <= 35, "{counted} settings");
     // Defaults stand in the page as `--help` prints them.
     let defaults = Regex::new(r"\[env: (OVERDUE_[A-Z0-9_]+)(?:=[^\]]*)?\]\s+\[default: ([^\]]+)\]").unwrap();
@@ -138,7 +150,7 @@ fn every_variable_that_a_file_names_is_a_constant_of_the_program() {
 /// `make definitions` writes them anew.
 #[tokio::test]
 async fn the_vectors_are_what_the_program_says() {
-    let world = World::bare(&[]).await;
+    let world = World::without_broker().await;
     let folder = std::env::temp_dir().join(format!("overdue-vectors-{}", world.vhost));
     assert!(world.overdue(&["vectors", folder.to_str().unwrap()]).await.status.success());
     let schema: Value = serde_json::from_str(&read("docs/vectors/vectors.schema.json")).unwrap();
@@ -176,7 +188,7 @@ fn the_page_of_the_http_api_has_every_problem_with_its_status() {
 
 #[tokio::test]
 async fn exit_codes_and_commands_are_the_same_in_help_and_page() {
-    let world = World::bare(&[]).await;
+    let world = World::without_broker().await;
     let help = String::from_utf8(world.overdue(&["--help"]).await.stdout).unwrap();
     let helped: Vec<String> =
         Regex::new(r"(?m)^ {1,2}(\d+) {2}").unwrap().captures_iter(&help).map(|it| it[1].to_owned()).collect();
@@ -206,6 +218,17 @@ fn every_invariant_names_tests_that_exist() {
         let (folder, file, test) = (&found[1], &found[2], &found[3]);
         let source = read(&format!("tests/promises/{folder}{file}.rs"));
         assert!(test == "*" || source.contains(&format!("fn {test}(")), "there is no test {file}::{test}");
+    }
+}
+
+#[test]
+fn each_line_of_the_slow_list_selects_exactly_one_test() {
+    let listed = std::process::Command::new(std::env::current_exe().unwrap()).arg("--list").output().unwrap();
+    let listed = String::from_utf8(listed.stdout).unwrap();
+
+    for name in read("tests/slow.txt").lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
+        let selected: Vec<&str> = listed.lines().filter(|test| test.contains(name)).collect();
+        assert_eq!(selected, [format!("{name}: test")], "correct tests/slow.txt");
     }
 }
 

@@ -81,7 +81,7 @@ async fn a_shop_with_its_own_statuses_and_a_past_passes_doctor_and_audit() {
 
 #[tokio::test]
 async fn the_outbox_refuses_only_what_the_contract_names() {
-    let world = World::bare(&[]).await;
+    let world = World::without_broker().await;
     for (values, is_accepted) in [
         ("null, now(), null, null, null", false),
         ("'1', null, null, null, null", false),

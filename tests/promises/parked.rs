@@ -371,7 +371,7 @@ async fn what_one_operator_sends_in_again_no_other_sends_or_drops_meanwhile() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn much_is_sent_in_again_in_portions() {
-    let world = World::bare(&[]).await;
+    let world = World::without_broker().await;
     let table = ParkedTable::new(world.client(2, Purpose::Settle));
     let large = |n: u8| ParkRecord { body: vec![n; 5 * 1024 * 1024], ..parking("large") };
     table.add(&[large(1), large(2), large(3)]).await.unwrap();
@@ -394,7 +394,7 @@ async fn much_is_sent_in_again_in_portions() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn whoever_has_seen_a_message_has_seen_all_with_lower_numbers() {
-    let world = World::bare(&[]).await;
+    let world = World::without_broker().await;
     let table = ParkedTable::new(world.client(2, Purpose::Settle));
     let mut first = world.connection().await;
     let insert = "begin; insert into parked (reason, routing_key, body, fingerprint, first_at, last_at)
@@ -415,7 +415,7 @@ async fn whoever_has_seen_a_message_has_seen_all_with_lower_numbers() {
 /// The message of its deadline, and one that the shop sends again.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_is_parked_once_whichever_messages_name_it() {
-    let world = World::bare(&[]).await;
+    let world = World::without_broker().await;
     let table = ParkedTable::new(world.client(4, Purpose::Settle));
     let of = |reason: &str, orders: &[&str], body: &str| ParkRecord {
         reason: reason.to_owned(),

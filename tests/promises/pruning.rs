@@ -167,7 +167,7 @@ async fn behind_views_only_overdues_records_go_and_no_old_payment_is_refunded_fo
 
 #[tokio::test(flavor = "multi_thread")]
 async fn closes_go_first_but_orders_that_wait_for_a_gateway_do_not() {
-    let world = World::bare(&[]).await;
+    let world = World::without_broker().await;
     add_old_orders(&world, "select 'order_1'").await;
     let sale = "insert into orders (id, amount_minor, currency, payment_deadline) select 'sale_' || n, 1, 'CNY', now() from generate_series(1, 500) n";
     world.execute(sale).await;
@@ -182,7 +182,7 @@ async fn closes_go_first_but_orders_that_wait_for_a_gateway_do_not() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn deleting_does_not_read_the_pending_orders_for_each_old_one() {
-    let world = World::bare(&[]).await;
+    let world = World::without_broker().await;
     add_old_orders(&world, "select 'old_' || generate_series(1000, 3000)").await;
     world
         .execute(

@@ -20,7 +20,7 @@ fn new_order(name: &str) -> NewOrder {
 
 #[tokio::test]
 async fn orders_are_created_and_changed_by_the_released_functions() {
-    let world = World::bare(&[]).await;
+    let world = World::without_broker().await;
     let (a, b, c) = (id("a"), id("b"), id("c"));
     let mut connection = world.connection().await;
     assert_eq!(shop::add_stock(&mut connection, "tea", 3).await.unwrap().available, 3);
@@ -64,7 +64,7 @@ async fn orders_are_created_and_changed_by_the_released_functions() {
 
 #[tokio::test]
 async fn an_order_is_read_by_the_released_fields() {
-    let world = World::bare(&[]).await;
+    let world = World::without_broker().await;
     let order = id("a");
     let mut connection = world.connection().await;
     shop::add_stock(&mut connection, "tea", 1).await.unwrap();

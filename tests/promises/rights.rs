@@ -312,7 +312,7 @@ impl<'a> DatabaseRoles<'a> {
 /// A function that a role lacks stops it where PUBLIC may execute none. Functions of triggers need no right.
 #[tokio::test(flavor = "multi_thread")]
 async fn every_function_is_granted_to_a_role_or_called_by_other_functions_alone() {
-    let world = World::bare(&[]).await;
+    let world = World::without_broker().await;
     let roles = DatabaseRoles::create(&world).await;
     let without_role: Vec<String> = sqlx::query_scalar(
         "select proname::text from pg_proc where starts_with(proname, 'overdue_') and prorettype <> 'trigger'::regtype

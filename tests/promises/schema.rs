@@ -179,7 +179,7 @@ async fn an_upgrade_finds_its_way_where_orders_is_a_view() {
 /// A shop that uses sqlx in the same database, and one that has an `orders` of its own.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_database_may_be_shared_with_a_shop() {
-    let world = World::bare(&[]).await;
+    let world = World::without_broker().await;
     // As an earlier version left it, with a migration of the shop's in the same table.
     world
         .execute(

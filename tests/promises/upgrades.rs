@@ -5,7 +5,7 @@ use tests::{World, eventually};
 
 /// Before the twelfth migration, which cannot be applied: its table is there already, and somebody else's.
 async fn stuck_at_the_twelfth() -> World {
-    let world = World::bare(&[]).await;
+    let world = World::without_broker().await;
     world.execute("drop schema public cascade; create schema public; create table timers (of text)").await;
     let refused = world.overdue(&["migrate"]).await;
     let said = String::from_utf8_lossy(&refused.stderr).into_owned();
@@ -47,7 +47,7 @@ async fn a_migration_that_waits_for_a_table_holds_nobody_up() {
 /// The first one builds an index for as long as it takes, or was killed, and the server has not noticed yet.
 #[tokio::test(flavor = "multi_thread")]
 async fn who_migrates_second_waits_for_the_first() {
-    let world = World::bare(&[]).await;
+    let world = World::without_broker().await;
     let mut first = world.connection().await;
     let lock = "select pg_advisory_lock(hashtextextended('overdue.migrate', 0))";
     sqlx::raw_sql(lock).execute(&mut *first).await.unwrap();
@@ -73,7 +73,7 @@ async fn functions(world: &World) -> Vec<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn migrate_replaces_older_functions_and_keeps_their_rights() {
-    let world = World::bare(&[]).await;
+    let world = World::without_broker().await;
     let current = functions(&world).await;
     // A backup holds this lock.
     let mut backup = world.connection().await;
@@ -105,7 +105,7 @@ async fn an_older_program_replaces_no_newer_function_and_runs_on_it() {
         "functions_revision = functions_revision + 1, functions_checksums = '{other}'",
         "functions_checksums = functions_checksums || 'other'::text",
     ] {
-        let world = World::bare(&[]).await;
+        let world = World::without_broker().await;
         world.execute(&format!("{CALLER}; update overdue_migrations set {newer}")).await;
         for command in ["migrate", "audit"] {
             let output = world.overdue(&[command]).await;
@@ -118,7 +118,7 @@ async fn an_older_program_replaces_no_newer_function_and_runs_on_it() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn functions_are_replaced_together_or_not_at_all() {
-    let world = World::bare(&[]).await;
+    let world = World::without_broker().await;
     // This function stands in a later file than `overdue_caller`, and its result cannot be replaced by another type.
     let obstacle = "drop function overdue_end_watch;
                     create function overdue_end_watch() returns int language sql as 'select 1'";
@@ -133,7 +133,7 @@ async fn functions_are_replaced_together_or_not_at_all() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_function_of_the_database_stands_in_a_file() {
-    let world = World::bare(&[]).await;
+    let world = World::without_broker().await;
     let files = tests::sql_files("migrations/functions").concat();
     let names = "select proname::text from pg_proc where pronamespace = 'public'::regnamespace";
     for name in sqlx::query_scalar::<_, String>(names).fetch_all(&world.pool).await.unwrap() {

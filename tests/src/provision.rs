@@ -4,7 +4,7 @@
 //! one after another in each of its slots. There the names begin with the slot, all processes share one template, and
 //! each takes over the virtual hosts of its predecessor.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use broker::Topology;
@@ -42,10 +42,10 @@ fn is_left_over(name: &str) -> bool {
         return name.starts_with(&format!("{slot}_"));
     }
     let Some((process, _)) = name.strip_prefix('t').and_then(|rest| rest.split_once('_')) else { return false };
-    process.parse().is_ok_and(|id: u32| id == std::process::id() || !Path::new("/proc").join(process).exists())
+    process.parse().is_ok_and(|id: u32| id == std::process::id() || !local::is_running(id))
 }
 
-/// Deletes the worlds of earlier runs and creates the template, once for the process.
+/// Deletes the databases of earlier runs and creates the template, once for the process.
 pub(crate) async fn prepare_servers() {
     static PREPARED: OnceCell<()> = OnceCell::const_new();
     install();
@@ -53,11 +53,6 @@ pub(crate) async fn prepare_servers() {
         let mut admin = admin_connection().await;
         for name in databases(&mut admin).await.iter().filter(|name| is_left_over(name)) {
             delete_database(name).await;
-        }
-        if slot().is_none() {
-            for name in vhost_names().await.iter().filter(|name| is_left_over(name)) {
-                delete_vhost(name).await;
-            }
         }
         // The lock ends with the connection. The template gets its name last, because this process may be killed.
         execute(&mut admin, "select pg_advisory_lock(4712)").await;
@@ -67,6 +62,7 @@ pub(crate) async fn prepare_servers() {
             let url = with_path(&env("OVERDUE_DATABASE_URL"), &draft);
             let mut connection = PgConnection::connect(&url).await.expect("the template");
             database::migrate(&mut connection).await.expect("the migrations apply");
+            compact_catalogue(&mut connection).await;
             connection.close().await.expect("the template is free to be copied");
             execute(&mut admin, &format!("alter database {draft} rename to {}", template())).await;
         }
@@ -74,14 +70,24 @@ pub(crate) async fn prepare_servers() {
     PREPARED.get_or_init(prepare).await;
 }
 
-/// In a slot, takes over the earlier virtual hosts that have this topology, and deletes the others.
+/// Rewrites the catalogue without the dead rows of the migrations, because every test copies it.
+async fn compact_catalogue(template: &mut PgConnection) {
+    let tables = "select string_agg(relname, ', ') from pg_class
+                  where relnamespace = 'pg_catalog'::regnamespace and relkind = 'r' and not relisshared
+                    and pg_relation_size(oid) > 0";
+    let tables: String = sqlx::query_scalar(tables).fetch_one(&mut *template).await.expect("the catalogue");
+
+    execute(template, &format!("vacuum full {tables}")).await;
+}
+
+/// Deletes the virtual hosts of earlier runs, once for the process. A slot takes over those that have this topology.
 pub(crate) async fn prepare_broker(topology: &Topology) {
     static PREPARED: OnceCell<()> = OnceCell::const_new();
-    let Some(slot) = slot() else { return };
     let prepare = async || {
-        let ours = format!("{slot}_{}_", std::process::id());
-        for name in vhost_names().await.iter().filter(|name| is_left_over(name) && !name.starts_with(&ours)) {
-            if !vhosts::take_over(name, topology).await {
+        for name in vhost_names().await.iter().filter(|name| is_left_over(name)) {
+            // If an earlier process had the ID of this one, a new world could get the same name.
+            let can_reuse = slot().is_some_and(|slot| !name.starts_with(&format!("{slot}_{}_", std::process::id())));
+            if !(can_reuse && vhosts::take_over(name, topology).await) {
                 delete_vhost(name).await;
             }
         }

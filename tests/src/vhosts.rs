@@ -1,11 +1,12 @@
 //! Virtual hosts with a topology, used again. Declaring some fifty quorum queues and deleting them costs the broker more than most
-//! tests do, so a test leaves its virtual host to a later one if it did not change the topology.
+//! tests do, so a test leaves its virtual host to a later one, without the queues, exchanges and bindings that it added.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{HashSet, VecDeque};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use broker::Topology;
+use lapin::Channel;
 use lapin::options::{QueueDeclareOptions, QueuePurgeOptions};
 use lapin::types::FieldTable;
 use reqwest::Method;
@@ -29,6 +30,9 @@ static SPARES: Mutex<VecDeque<Spare>> = Mutex::new(VecDeque::new());
 /// Rest between two tests: connections of the earlier one have ended by then, and letters on their way out of a lane have arrived.
 const REST: Duration = Duration::from_secs(2);
 
+/// Longest wait for a resting virtual host. Declaring another takes longer, and slows down all other tests.
+const WAIT_MAX: Duration = Duration::from_millis(1500);
+
 /// The name of a virtual host that has this topology and nothing else, if there is one to spare. The caller owns it.
 pub(crate) async fn take(topology: &Topology) -> Option<String> {
     let broker = env("OVERDUE_AMQP_URL");
@@ -36,11 +40,12 @@ pub(crate) async fn take(topology: &Topology) -> Option<String> {
         let spare = {
             let mut spares = SPARES.lock().unwrap_or_else(PoisonError::into_inner);
             let fits = |spare: &Spare| {
-                spare.broker == broker && spare.topology == *topology && spare.free_at <= Instant::now()
+                spare.broker == broker && spare.topology == *topology && spare.free_at <= Instant::now() + WAIT_MAX
             };
             let place = spares.iter().position(fits)?;
             spares.remove(place)?
         };
+        tokio::time::sleep_until(spare.free_at.into()).await;
         if empty(&spare.name, topology).await == Emptied::Before {
             return Some(spare.name);
         }
@@ -48,7 +53,7 @@ pub(crate) async fn take(topology: &Topology) -> Option<String> {
     }
 }
 
-/// Leaves a virtual host to later tests. Returns false if this test has changed its topology: then it must be deleted.
+/// Leaves a virtual host to later tests. Returns false if its topology cannot be restored: then it must be deleted.
 pub(crate) async fn give_back(name: &str, topology: &Topology) -> bool {
     keep(name, topology, REST).await
 }
@@ -59,7 +64,7 @@ pub(crate) async fn take_over(name: &str, topology: &Topology) -> bool {
 }
 
 async fn keep(name: &str, topology: &Topology, rest: Duration) -> bool {
-    if objects(&management(Method::GET, &["definitions", name], None).await) != objects(&topology.definitions(name)) {
+    if !restore(name, topology).await {
         return false;
     }
     let overruled = management(Method::GET, &["operator-policies", name], None).await;
@@ -69,6 +74,45 @@ async fn keep(name: &str, topology: &Topology, rest: Duration) -> bool {
     empty(name, topology).await;
     leave(name.to_owned(), topology.clone(), rest);
     true
+}
+
+/// Deletes what a test has added to the topology. Returns false if the virtual host still differs from it.
+async fn restore(name: &str, topology: &Topology) -> bool {
+    let read = async || objects(&management(Method::GET, &["definitions", name], None).await);
+    let expected = objects(&topology.definitions(name));
+    let found = read().await;
+    if found == expected {
+        return true;
+    }
+    if !found.is_superset(&expected) {
+        return false;
+    }
+
+    let foreign = Foreign::connect(&with_path(&env("OVERDUE_AMQP_URL"), name)).await;
+    for (kind, object) in found.difference(&expected) {
+        if !delete(&foreign.channel, kind, object).await {
+            return false;
+        }
+    }
+    read().await == expected
+}
+
+/// Deletes an object of the definitions. Returns false for policies and parameters, whose effects may outlast them.
+async fn delete(channel: &Channel, kind: &str, object: &Value) -> bool {
+    let field = |name: &str| object[name].as_str().unwrap_or_default().into();
+    let deleted = match kind {
+        "queues" => channel.queue_delete(field("name"), Default::default()).await.map(drop),
+        "exchanges" => channel.exchange_delete(field("name"), Default::default()).await,
+        "bindings" if object["destination_type"] == "queue" => {
+            channel
+                .queue_unbind(field("destination"), field("source"), field("routing_key"), FieldTable::default())
+                .await
+        }
+        // A binding to an added exchange is deleted with that exchange.
+        "bindings" => Ok(()),
+        _ => return false,
+    };
+    deleted.is_ok()
 }
 
 fn leave(name: String, topology: Topology, rest: Duration) {
@@ -102,8 +146,8 @@ async fn empty(name: &str, topology: &Topology) -> Emptied {
 }
 
 /// Everything that definitions list for a virtual host, in a form that can be compared.
-fn objects(definitions: &Value) -> BTreeSet<String> {
-    let mut objects = BTreeSet::new();
+fn objects(definitions: &Value) -> HashSet<(&'static str, Value)> {
+    let mut objects = HashSet::new();
     for kind in ["exchanges", "queues", "bindings", "policies", "parameters"] {
         for object in definitions[kind].as_array().into_iter().flatten() {
             let mut object = object.clone();
@@ -111,7 +155,7 @@ fn objects(definitions: &Value) -> BTreeSet<String> {
                 // Some versions list it and others do not.
                 fields.retain(|name, _| !matches!(name.as_str(), "vhost" | "internal" | "type"));
             }
-            objects.insert(format!("{kind} {object}"));
+            objects.insert((kind, object));
         }
     }
     objects

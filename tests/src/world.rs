@@ -43,7 +43,7 @@ pub struct World {
     pub lanes: Lanes,
     /// Those of them that are not standard, as the program is told of them.
     timeouts: String,
-    /// The topology with which the virtual host was made; a world without one has none.
+    /// The topology with which later tests can reuse the virtual host; `None` if it was created empty.
     declared: Option<Topology>,
     /// False if the world has only a database.
     has_vhost: bool,
@@ -76,19 +76,21 @@ impl World {
     /// A world with lanes for these payment timeouts besides the standard ones.
     pub async fn with_timeouts(timeouts: &[&str]) -> Self {
         prepare_servers().await;
-        prepare_broker(&Topology::new(&lanes(&[]))).await;
-        let topology = Topology::new(&lanes(timeouts));
-        let spare = vhosts::take(&topology).await;
-        let is_new = spare.is_none();
+        let standard = Topology::new(&lanes(&[]));
+        prepare_broker(&standard).await;
+
+        let spare = vhosts::take(&standard).await;
+        let is_complete = spare.is_some() && timeouts.is_empty();
         let name = match spare {
             Some(name) => name,
             None => new_vhost().await,
         };
-        let world = Self { declared: Some(topology.clone()), ..Self::at(name, timeouts).await };
-        if is_new {
-            broker::declare(&topology, &world.broker()).await.expect("the topology can be declared");
+
+        let world = Self::at(name, timeouts).await;
+        if !is_complete {
+            broker::declare(&Topology::new(&world.lanes), &world.broker()).await.expect("the topology can be declared");
         }
-        world
+        Self { declared: Some(standard), ..world }
     }
 
     /// A world with the standard lanes, spread over so many queues each.
@@ -107,6 +109,7 @@ impl World {
     /// A world without a topology.
     pub async fn bare(timeouts: &[&str]) -> Self {
         prepare_servers().await;
+        prepare_broker(&Topology::new(&lanes(&[]))).await;
         Self::at(new_vhost().await, timeouts).await
     }
 

@@ -22,7 +22,7 @@ pub struct Tree {
     functions: BTreeMap<String, u32>,
 }
 
-/// A test that `make test` runs.
+/// A test that `make test` runs, or that `tests/slow.txt` lists.
 #[derive(Clone)]
 pub struct Test {
     /// Name of its program and its own, as in `promises/closing::an_extended_deadline_holds`.
@@ -110,10 +110,6 @@ impl Tree {
                 continue;
             };
             let target = message["target"]["name"].as_str().context("a name")?;
-            // These tests kill the servers that the others use.
-            if target == "faults" {
-                continue;
-            }
             // Tests look for `overdue` beside themselves.
             let program = programs.join(format!("debug/{target}-tests"));
             let _ = fs::remove_file(&program);

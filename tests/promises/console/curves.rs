@@ -73,7 +73,7 @@ async fn a_day_and_a_month_sum_up_their_minutes_which_are_kept_for_31_days() {
 /// The rows without paid orders are as a process of an earlier version writes them.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_work_of_a_minute_counts_once_before_and_after_it_is_summed_up() {
-    let world = World::bare(&[]).await;
+    let world = World::without_broker().await;
     let client = world.client(1, Purpose::Shop);
     let work = |minutes_ago: &str| {
         format!(
@@ -110,7 +110,7 @@ async fn the_work_of_a_minute_counts_once_before_and_after_it_is_summed_up() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_locked_table_does_not_hold_up_the_process_that_counts_it() {
-    let world = World::bare(&[]).await;
+    let world = World::without_broker().await;
     let mut locked = world.pool.begin().await.unwrap();
     sqlx::raw_sql("lock table parked in access exclusive mode").execute(&mut *locked).await.unwrap();
     let refusal = store::record_minute(&world.client(1, Purpose::Shop)).await.unwrap_err().to_string();

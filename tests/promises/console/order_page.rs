@@ -94,7 +94,7 @@ async fn a_message_is_forwarded_before_it_arrives_and_parked_after_it_was_receiv
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_parked_message_is_requeued_before_a_worker_can_receive_it() {
-    let world = World::bare(&[]).await;
+    let world = World::without_broker().await;
     park(&world, 1, "x").await;
     let mut published_at = OffsetDateTime::UNIX_EPOCH;
     let publish = async |rows: Vec<store::ParkedRow>| {

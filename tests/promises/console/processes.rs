@@ -33,7 +33,7 @@ fn beat(id: &str, late: Vec<u64>, max_ms: u64, rescued: u64) -> Heartbeat {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_a_process_says_twice_counts_once() {
-    let world = World::bare(&[]).await;
+    let world = World::without_broker().await;
     let client = world.client(2, Purpose::Shop);
     let processes = Processes::new(client.clone());
     let totals = async || {
@@ -167,7 +167,7 @@ async fn a_step_that_waited_to_be_written_down_is_as_old_as_it_is() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_step_that_is_recorded_during_the_last_write_is_stored_before_the_stop() {
-    let world = World::bare(&[]).await;
+    let world = World::without_broker().await;
     let (step_log, stop) = (StepLog::default(), CancellationToken::new());
     let writer = step_log.writer(world.client(1, Purpose::Shop)).expect("the first");
     let writing = tokio::spawn(writer.run(stop.clone()));

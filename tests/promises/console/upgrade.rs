@@ -20,7 +20,7 @@ async fn indexes(world: &World) -> Vec<String> {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_index_of_a_large_table_is_built_while_orders_change_and_again_after_an_interruption() {
     for tables in [String::new(), read("docs/partitioned-tables.sql")] {
-        let world = World::bare(&[]).await;
+        let world = World::without_broker().await;
         world.execute(&tables).await;
         let expected = indexes(&world).await;
         world.execute(UNDO).await;
@@ -56,7 +56,7 @@ async fn the_index_of_a_large_table_is_built_while_orders_change_and_again_after
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_curves_begin_with_the_closes_and_the_rights_from_before_the_upgrade() {
-    let world = World::bare(&[]).await;
+    let world = World::without_broker().await;
     world.execute(UNDO).await;
     let before = "insert into process_minutes (minute, process, late, late_max_ms)
                   select date_trunc('minute', now()) - interval '5 minutes', gen_random_uuid(), array[n, 1], n from generate_series(7, 8) n;
