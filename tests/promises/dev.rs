@@ -57,6 +57,13 @@ async fn a_directory_with_other_files_is_left_alone() {
 }
 
 #[tokio::test]
+async fn a_command_without_urls_names_the_step_that_connects_it() {
+    let folder = DevFolder::create();
+
+    assert_rejected(&folder, &mut folder.overdue(&["stock", "add", "tea", "1"]), "overdue dev env").await;
+}
+
+#[tokio::test]
 async fn env_fails_if_nothing_runs() {
     let folder = DevFolder::create();
 

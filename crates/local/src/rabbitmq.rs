@@ -86,6 +86,8 @@ impl RabbitMq {
             process::kill_with_children(id);
         }
 
+        // The node is still there if the file with its process ID was deleted.
+        process::kill_daemon("beam.smp", &self.home());
         process::kill_daemon("epmd", &self.home());
         location::remove_link(&self.folder);
     }

@@ -23,9 +23,11 @@ fn ports(servers: &Servers) -> Ports {
     servers.state().unwrap().unwrap().ports
 }
 
-fn is_any_open(ports: Ports) -> bool {
+/// Waits, because a killed process keeps its ports until its last thread has exited.
+async fn wait_until_closed(ports: Ports) {
     let ports = [ports.postgres, ports.amqp, ports.management, ports.distribution, ports.epmd];
-    ports.into_iter().any(|port| TcpStream::connect(("127.0.0.1", port)).is_ok())
+    let is_closed = |port| TcpStream::connect(("127.0.0.1", port)).is_err();
+    eventually("no server listens", async || ports.into_iter().all(is_closed)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -47,7 +49,8 @@ async fn the_printed_commands_close_an_order_and_ctrl_c_stops_everything() {
     // A terminal signals the whole process group.
     folder.shell(&format!("kill -s INT -- -{}", dev.id())).await;
     assert!(dev.ended().await.success());
-    assert!(!is_any_open(ports(&folder.servers())));
+    assert_eq!(Server::ALL.map(|server| folder.servers().process_id(server)), [None, None]);
+    wait_until_closed(ports(&folder.servers())).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -81,7 +84,7 @@ async fn a_start_adopts_a_surviving_server_and_moves_a_crashed_one_to_a_free_por
     wait_for_close(&folder).await;
     assert_eq!(servers.process_id(Server::RabbitMq), Some(broker));
     dev.stop().await;
-    assert!(!is_any_open(ports(&servers)));
+    wait_until_closed(ports(&servers)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -101,6 +104,17 @@ async fn the_settings_of_another_deployment_are_ignored() {
     assert!(settings.contains("OVERDUE_PAYMENT_TIMEOUTS=7s,45m"));
     assert_eq!(settings.lines().find(|line| line.starts_with("OVERDUE_") && line.contains("production")), None);
     dev.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_broker_stops_although_its_process_id_file_was_deleted() {
+    let folder = DevFolder::create();
+    let dev = start(&folder).await;
+
+    std::fs::remove_file(folder.path().join(".overdue/rabbitmq/pid")).unwrap();
+    dev.stop().await;
+
+    wait_until_closed(ports(&folder.servers())).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -127,5 +141,5 @@ async fn a_killed_demo_leaves_no_servers() {
     demo.kill().await;
 
     eventually("the data is deleted", async || !data.exists()).await;
-    assert!(!is_any_open(ports));
+    wait_until_closed(ports).await;
 }

@@ -9,7 +9,7 @@ use secrecy::SecretString;
 
 use super::duration::{HumanDuration, positive_up_to_a_day};
 use super::env::{self, ArgExt as _};
-use super::secret::{bare_url, value_or_file};
+use super::secret::{DEV_ADVICE, bare_url, value_or_file};
 use crate::failure::Failure;
 
 #[derive(Debug, Clone, Args)]
@@ -47,7 +47,8 @@ impl DatabaseSettings {
     pub(crate) fn url(&self) -> Result<DatabaseUrl, Failure> {
         let variables = [env::OVERDUE_DATABASE_URL, env::OVERDUE_DATABASE_URL_FILE];
         let url = value_or_file(&self.database_url, &self.database_url_file, variables)?.map(bare_url);
-        let needed = || Failure::settings("this command needs --database-url (OVERDUE_DATABASE_URL)");
+        let needed =
+            || Failure::settings("this command needs --database-url (OVERDUE_DATABASE_URL)").with_advice(DEV_ADVICE);
         Ok(DatabaseUrl::parse(&url.ok_or_else(needed)?)?.kept_in(self.database_url_file.clone()))
     }
 }

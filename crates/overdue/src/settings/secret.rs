@@ -8,6 +8,9 @@ use secrecy::{ExposeSecret, SecretString};
 use super::env::Variable;
 use crate::failure::Failure;
 
+/// Advice if the URL of a server is not set.
+pub(super) const DEV_ADVICE: &str = r#"To connect to a running `overdue dev`, run: eval "$(overdue dev env)""#;
+
 /// Returns the secret, or the content of the file that holds it, without a final line end. The last argument has the
 /// variables of the secret and of its file, for error messages.
 pub(super) fn value_or_file(
