@@ -254,14 +254,17 @@ pub(crate) async fn claim_events(
     .await
 }
 
-/// Returns the ID of the newest row with events, or 0.
+/// Returns the ID of the newest row with events, or 0. With the statistics of an empty outbox, `max(id)` would read the
+/// whole index.
 pub(crate) async fn newest_event(connection: &mut PgConnection) -> Result<i64, sqlx::Error> {
-    sqlx::query_scalar("select coalesce(max(id), 0) from outbox where event is not null").fetch_one(connection).await
+    let newest = "select coalesce((select id from outbox where event is not null order by id desc limit 1), 0)";
+    sqlx::query_scalar(newest).fetch_one(connection).await
 }
 
-/// Returns the ID of the newest row with a timeout, or 0.
+/// Returns the ID of the newest row with a timeout, or 0. It avoids `max(id)` as [`newest_event`] does.
 pub(crate) async fn newest_timeout(connection: &mut PgConnection) -> Result<i64, sqlx::Error> {
-    sqlx::query_scalar("select coalesce(max(id), 0) from outbox where event is null").fetch_one(connection).await
+    let newest = "select coalesce((select id from outbox where event is null order by id desc limit 1), 0)";
+    sqlx::query_scalar(newest).fetch_one(connection).await
 }
 
 /// Notes in `watched_orders` that the orders of these published rows have a timeout, which the report of a watch shows.

@@ -58,6 +58,8 @@ async fn rows_that_an_old_transaction_might_still_see_are_not_stepped_over_again
     };
     arm("dead", DEAD).await;
     world.execute("delete from outbox").await;
+    // The statistics describe an empty outbox, as they usually do in production.
+    world.execute("alter table outbox set (autovacuum_enabled = off); analyze outbox").await;
     let relay = world.relay_with(RelaySettings { claim_orders_max: CLAIM, ..RelaySettings::default() });
     arm("first", 1).await;
     eventually("the first has gone out", async || relay.relayed().0 == 1).await;
