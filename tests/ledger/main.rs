@@ -26,8 +26,9 @@ use crate::shop_code::{End, ShopCode};
 use crate::shops::{Litemall, Mall, Mall4j, Yudao};
 use crate::stage::{SHOP, Stage, TIMEOUT_S};
 
-/// Time without progress after which unsettled orders count as lost.
-const PATIENCE: Duration = Duration::from_mins(1);
+/// Time without progress after which unsettled orders count as lost. A refund that a killed process has claimed waits
+/// two minutes for its lease to expire.
+const PATIENCE: Duration = Duration::from_mins(3);
 
 /// Maximum number of wrong rows that are printed.
 const PRINTED_MAX: usize = 40;
@@ -97,7 +98,7 @@ async fn play<S: ShopCode>(seed: u64) -> Vec<String> {
     wrong.into_iter().map(|line| format!("{}: {line}", S::NAME)).collect()
 }
 
-/// Waits until everything is settled. Returns the rest after a minute without progress.
+/// Waits until everything is settled. Returns the rest after `PATIENCE` without progress.
 async fn settle<S: ShopCode>(stage: &Stage, sales: &[Sale]) -> Vec<String> {
     let lost = sales.iter().filter(|sale| sale.action == Action::PaidUnrecorded);
     let lost: Vec<String> = lost.flat_map(|sale| [S::trade_no(&sale.order), sale.order.second_trade_no()]).collect();
