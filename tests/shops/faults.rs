@@ -254,8 +254,7 @@ async fn lines_that_change_while_the_close_waits_for_their_order_count_whatever_
 async fn lines_that_change_while_many_orders_close_count() {
     let world = World::new().await;
     let shop = Shop::open(&world, "mall").await;
-    // The lines have no index, so they are read for both transactions before the first. While that runs, staff change the
-    // last order.
+    // While the first transaction runs, staff change a line of the last order, but not the order itself.
     add_orders(&shop, 40).await;
     shop.create_moments().await;
     shop.execute(
@@ -263,7 +262,6 @@ async fn lines_that_change_while_many_orders_close_count() {
          create trigger edit before update on pms_sku_stock for each row
              if new.id = 202 and moment() = 1 then
                  update oms_order_item set product_quantity = 5 where order_id = 1040;
-                 update oms_order set modify_time = '2026-01-05 11:00:00' where id = 1040;
              end if",
     )
     .await;

@@ -74,7 +74,7 @@ impl Check<'_> {
         }
         let mut runner =
             TrialRunner { file, report, lines_with_rows, rows: Default::default(), may_run: HashMap::new() };
-        let (schema, settling) = (Schema { file, columns }, Settling { settlement, payment, prefetched: None });
+        let (schema, settling) = (Schema { file, columns }, Settling { settlement, payment });
         let settled = apply(&mut transaction, schema, settling, &ids, &HeldRows::default(), &mut runner).await;
         let rows = runner.rows;
         match settled {

@@ -10,7 +10,6 @@ use sqlx::mysql::MySqlConnection;
 use super::columns::{Schema, padded};
 use super::held_rows::HeldRows;
 use super::load::{of_orders, rows_of};
-use super::prefetched_rows::PrefetchedRows;
 use super::row_locks::Locking;
 use super::values::{ORDER_ID, RowUpdate, Values, sorted};
 use crate::connection::{ShopError, ShopFault};
@@ -61,8 +60,6 @@ pub(crate) struct Settling<'a> {
     pub(crate) settlement: &'a Settlement,
     /// Values of the payment that is recorded.
     pub(crate) payment: Option<&'a Row>,
-    /// Rows that were read before the transaction.
-    pub(crate) prefetched: Option<&'a PrefetchedRows>,
 }
 
 /// Settles these orders, which the transaction has locked.
@@ -73,7 +70,7 @@ pub(crate) struct Settling<'a> {
 pub(crate) async fn apply(
     connection: &mut MySqlConnection,
     Schema { file, columns }: Schema<'_>,
-    Settling { settlement, payment, prefetched }: Settling<'_>,
+    Settling { settlement, payment }: Settling<'_>,
     ids: &[OrderId],
     held_rows: &HeldRows,
     runner: &mut impl ChangeRunner,
@@ -82,16 +79,14 @@ pub(crate) async fn apply(
     // The last ID is repeated up to a power of two, so that few prepared statements are needed.
     let padded = padded(orders.clone());
     let mut steps = Vec::with_capacity(settlement.steps.len());
-    for (position, step) in settlement.steps.iter().enumerate() {
-        let known = prefetched.and_then(|rows| rows.of_step(position, ids));
-        let mut rows = match (known, &step.rows) {
-            (Some(rows), _) => rows,
-            (None, Some(query)) => {
+    for step in &settlement.steps {
+        let mut rows = match &step.rows {
+            Some(query) => {
                 let rows = of_orders(connection, file, query, &padded, ids).await?;
                 runner.note_rows(query, rows.len());
                 rows
             }
-            (None, None) => orders.iter().map(|id| Row(vec![(ORDER_ID.to_owned(), id.clone())])).collect(),
+            None => orders.iter().map(|id| Row(vec![(ORDER_ID.to_owned(), id.clone())])).collect(),
         };
         if let Some(payment) = payment {
             rows.iter_mut().for_each(|row| row.0.extend(payment.0.iter().cloned()));

@@ -16,8 +16,6 @@ use super::columns::Schema;
 use super::database::{ShopDatabase, TRANSACTION_ORDERS_MAX};
 use super::groups::Group;
 use super::load::{lock_orders, read};
-use super::prefetch::Prefetch;
-use super::prefetched_rows::PrefetchedRows;
 use super::row_locks::Locking;
 use super::runner::Runner;
 use super::shop_order::LoadedShopOrder;
@@ -82,10 +80,8 @@ impl ShopDatabase {
         let mut clock = (OffsetDateTime::now_utc(), begun);
         let mut untried: VecDeque<Part<'_>> = parts(orders).into();
         let (mut results, mut failed, mut has_success) = (HashMap::new(), Vec::new(), false);
-        let mut prefetch = Prefetch::new(self, self.rows_ahead.get().await);
         while let Some(part) = untried.pop_front() {
-            let rows = prefetch.rows(&ids_of(&part), || ids_of(untried.iter().flatten())).await;
-            let error = match self.close_part(&part, rows, &mut results).await {
+            let error = match self.close_part(&part, &mut results).await {
                 Ok(at) => {
                     clock = at;
                     if !has_success && results.values().any(|result| *result == CloseResult::Closed) {
@@ -137,7 +133,6 @@ impl ShopDatabase {
     async fn close_part(
         &self,
         part: &Part<'_>,
-        prefetched: Option<&PrefetchedRows>,
         results: &mut HashMap<OrderId, CloseResult>,
     ) -> Result<(OffsetDateTime, Instant), ShopError> {
         let (mut retries, mut conflicts, mut awaited) = (0, 0, None);
@@ -159,7 +154,7 @@ impl ShopDatabase {
                 let runner = Runner { file: &self.file, locking, bulk_updates };
                 let has_turn = self.turns.next_shared(connection).await;
                 let mut transaction = connection.begin().await?;
-                let closed = match self.close_locked(&mut transaction, schema, part, prefetched, runner).await {
+                let closed = match self.close_locked(&mut transaction, schema, part, runner).await {
                     Ok(closed) => {
                         transaction.commit().await.map_err(ShopError::of_commit)?;
                         Ok(closed)
@@ -211,17 +206,12 @@ impl ShopDatabase {
         transaction: &mut MySqlConnection,
         schema: Schema<'_>,
         part: &Part<'_>,
-        prefetched: Option<&PrefetchedRows>,
         mut runner: Runner<'_>,
     ) -> Result<((OffsetDateTime, Instant), Vec<OrderId>), ShopError> {
         let (now, ready) = lock(transaction, schema, part).await?;
         let time = (now, Instant::now());
         if !ready.is_empty() {
-            let prefetched = match prefetched {
-                Some(rows) if rows.is_current(transaction, schema, &ready).await? => Some(rows),
-                _ => None,
-            };
-            let settling = Settling { settlement: &self.file.close, payment: None, prefetched };
+            let settling = Settling { settlement: &self.file.close, payment: None };
             apply(transaction, schema, settling, &ready, &self.held_rows, &mut runner).await?;
         }
         Ok((time, ready))

@@ -10,8 +10,6 @@ use super::bulk_updates::BulkUpdates;
 use super::columns::{Columns, Schema};
 use super::held_rows::HeldRows;
 use super::load::{now, read};
-use super::rows_ahead::RowsAhead;
-use super::scans::RangedSelects;
 use super::shop_order::LoadedShopOrder;
 use super::turns::Turns;
 use crate::connection::{Connections, ReadUrl, Server, ShopError, ShopFault, ShopUrl};
@@ -27,9 +25,7 @@ pub struct ShopDatabase {
     pub(crate) connections: Connections,
     columns: OnceCell<Columns>,
     pub(super) bulk_updates: OnceCell<BulkUpdates>,
-    pub(super) ranged_selects: OnceCell<RangedSelects>,
     pub(super) held_rows: HeldRows,
-    pub(super) rows_ahead: RowsAhead,
     pub(super) turns: Turns,
 }
 
@@ -54,9 +50,7 @@ impl ShopDatabase {
             connections,
             columns: OnceCell::new(),
             bulk_updates: OnceCell::new(),
-            ranged_selects: OnceCell::new(),
             held_rows: HeldRows::default(),
-            rows_ahead: RowsAhead::default(),
             turns: Turns::default(),
         })
     }

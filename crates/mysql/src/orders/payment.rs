@@ -51,7 +51,7 @@ impl ShopDatabase {
                 let ids = payment.lock_trade(&mut transaction, schema).await?;
                 if !ids.is_empty() {
                     let values = payment.values(&mut transaction, schema.columns).await?;
-                    let settling = Settling { settlement, payment: Some(&values), prefetched: None };
+                    let settling = Settling { settlement, payment: Some(&values) };
                     let mut runner = Runner { file: &self.file, locking: Locking::InTurn, bulk_updates: None };
                     apply(&mut transaction, schema, settling, &ids, &self.held_rows, &mut runner).await?;
                 }

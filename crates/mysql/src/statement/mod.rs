@@ -5,7 +5,6 @@ mod per_row;
 mod plan;
 mod primary_key;
 mod query;
-mod ranged_select;
 mod tables;
 mod tokens;
 
@@ -14,7 +13,6 @@ use std::ops::Range;
 pub(crate) use self::keyed_update::KeyedUpdate;
 pub(crate) use self::plan::{FullRead, full_reads};
 pub(crate) use self::query::{Query, run_text};
-pub(crate) use self::ranged_select::RangedSelect;
 pub(crate) use self::tables::TableUse;
 pub(crate) use self::tokens::{Token, is_word};
 use self::tokens::{TokenKind, tokens};

@@ -4,7 +4,6 @@
 mod deadlines;
 mod errors;
 mod payments;
-mod read_ahead;
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -15,13 +14,12 @@ use mysql::{CloseResult, FoundOrders, LoadedShopOrder, ShopDatabase, ShopOrder, 
 use order::{Deadline, OrderId, OrderStatus, Prepay};
 use store::{
     Actor, CloseRequest, OrderStore as _, OverduePage, PageRequest, Payment, PendingOrder, RemoteOrderTable,
-    RemotePayment, Revision, ServerTime, ShopSearch, StoreError, registered_gateways,
+    RemotePayment, Revision, StoreError, registered_gateways,
 };
 use time::OffsetDateTime;
 
 pub(crate) use self::deadlines::{CheckedDeadlines, Deadlines, Source};
 pub(crate) use self::errors::store_error;
-use self::read_ahead::ReadAhead;
 use crate::ShopService;
 use crate::shop::{LoadResult, NoVerdict, Outcome, ReportedOrder, Settled, Shop, Verdicts};
 
@@ -34,7 +32,6 @@ pub struct ShopTables {
     /// Overdue's copy of the shop's orders, in its own PostgreSQL.
     table: RemoteOrderTable,
     deadlines: Deadlines,
-    read_ahead: ReadAhead,
     /// Service that records payments which the shop has missed, if the file names one.
     payment_service: Option<Arc<ShopService>>,
 }
@@ -43,16 +40,8 @@ impl ShopTables {
     /// Returns the shop with this database. `client` connects to Overdue's own.
     #[must_use]
     pub fn new(database: Arc<ShopDatabase>, client: Client) -> Self {
-        let read_ahead = ReadAhead::new(Arc::clone(&database), ShopSearch::new(client.clone()));
         let deadlines = Deadlines::new(Arc::clone(&database), client.clone());
-        Self {
-            database,
-            deadlines,
-            read_ahead,
-            table: RemoteOrderTable::new(client.clone()),
-            client,
-            payment_service: None,
-        }
+        Self { database, deadlines, table: RemoteOrderTable::new(client.clone()), client, payment_service: None }
     }
 
     /// Sets the service that records payments which the shop has missed.
@@ -97,7 +86,6 @@ impl Shop for ShopTables {
         let orders: Vec<(OrderId, String)> =
             closings.iter().map(|closing| (closing.id.clone(), revision(closing).unwrap_or_default())).collect();
         let (now, results) = self.database.close(&orders).await.map_err(store_error)?;
-        self.read_ahead.start_round(ServerTime::from(now));
         let verdict = |result| match result {
             CloseResult::Closed => Ok(Outcome::Done(Some(now))),
             CloseResult::Changed => Ok(Outcome::Changed),

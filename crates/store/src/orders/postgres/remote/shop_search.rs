@@ -142,19 +142,6 @@ impl ShopSearch {
         let rows = self.client.query(find, &[&deadline, &id, &bigint(orders_max)]).await?;
         Ok((pending_orders(&rows)?, PageCursor::end(&rows, orders_max)?))
     }
-
-    /// Returns the first pending orders that are due after one time and not after another, by their deadline.
-    pub async fn due_between(
-        &self,
-        after: OffsetDateTime,
-        until: OffsetDateTime,
-        orders_max: usize,
-    ) -> Result<Vec<PendingOrder>, StoreError> {
-        let find = "select id, payment_deadline from orders
-                    where status = 'pending' and payment_deadline > $1 and payment_deadline <= $2
-                    order by payment_deadline limit $3";
-        pending_orders(&self.client.query(find, &[&after, &until, &bigint(orders_max)]).await?)
-    }
 }
 
 /// Returns the orders of rows with the columns `id` and `payment_deadline`.
