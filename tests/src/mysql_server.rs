@@ -1,7 +1,8 @@
+use std::collections::BTreeSet;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
-use std::sync::LazyLock;
+use std::sync::{LazyLock, Mutex};
 
 use sqlx::mysql::{MySqlConnectOptions, MySqlSslMode};
 use sqlx::{AssertSqlSafe, ConnectOptions as _, MySqlConnection};
@@ -11,13 +12,20 @@ use tokio::sync::OnceCell;
 
 use crate::{Process, World, eventually};
 
-/// Returns a port on which nothing listens.
+/// Returns a port on which nothing listens. No port is returned twice, because its server may still be starting.
 ///
 /// # Panics
 /// If there is none.
 #[must_use]
 pub fn free_port() -> u16 {
-    TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr()).expect("a port").port()
+    static RETURNED: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
+
+    loop {
+        let port = TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr()).expect("a port").port();
+        if RETURNED.lock().expect("no panic with the lock").insert(port) {
+            return port;
+        }
+    }
 }
 
 /// Program of a server.
