@@ -1,6 +1,6 @@
 use std::collections::BTreeSet;
 
-use mysql::LoadedShopOrder;
+use connector::OrderLookup;
 use order::OrderStatus;
 use store::{Actor, ItemReply};
 use tests::{World, eventually, read};
@@ -30,10 +30,21 @@ fn differences(before: &Tables, after: &Tables, start: &str, end: &str) -> BTree
     found
 }
 
-/// Publishes the IDs of all orders, and compares what this changes in the shop's tables with the expected changes.
+/// Tests the current and the released file of a shop.
 async fn closes(name: &'static str, table: &str, key: &str) {
-    let world = World::new().await;
-    let shop = Shop::open(&world, name).await;
+    for is_released in [false, true] {
+        let world = World::new().await;
+        let shop = Shop::open(&world, name).await;
+        if is_released {
+            shop.use_released_file();
+        }
+        assert_closes(world, shop, table, key).await;
+    }
+}
+
+/// Publishes the IDs of all orders, and compares what this changes in the shop's tables with the expected changes.
+async fn assert_closes(world: World, shop: Shop, table: &str, key: &str) {
+    let name = shop.name;
     let expected = read(&format!("tests/shops/tables/{name}.expected"));
     let (due, expected): (Vec<&str>, Vec<&str>) = expected.lines().partition(|line| line.starts_with("close "));
     let all = shop.texts(&format!("select {key} from {table} order by 1")).await;
@@ -42,11 +53,11 @@ async fn closes(name: &'static str, table: &str, key: &str) {
     let database = shop.database();
     let (now, orders) = database.load(&ids).await.unwrap();
     let found = ids.iter().filter_map(|id| match &orders[id] {
-        LoadedShopOrder::Order(order) if order.status == OrderStatus::Pending && order.deadline.is_past(now) => {
+        OrderLookup::Order(order) if order.status == OrderStatus::Pending && order.deadline.is_past(now) => {
             let trades = order.trades.iter().map(|trade| format!(" {}:{}", trade.gateway, trade.trade_no));
             Some(format!("close {id} {}{}", order.amount.minor, trades.collect::<String>()))
         }
-        LoadedShopOrder::Order(_) => None,
+        OrderLookup::Order(_) => None,
         other => panic!("{id}: {other:?}"),
     });
     assert_eq!(found.collect::<Vec<_>>(), due);
@@ -103,6 +114,18 @@ async fn orders_of_mall4j_close_as_the_shop_closes_them() {
 async fn points_of_two_orders_that_close_together_are_recorded_one_after_the_other() {
     let world = World::new().await;
     let shop = Shop::open(&world, "yudao").await;
+    assert_running_balance(world, shop).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_released_file_of_yudao_records_the_same_balances() {
+    let world = World::new().await;
+    let shop = Shop::open(&world, "yudao").await;
+    shop.use_released_file();
+    assert_running_balance(world, shop).await;
+}
+
+async fn assert_running_balance(world: World, shop: Shop) {
     shop.execute(
         "update trade_order set use_point = 7 where id = 1002;
          update trade_order set user_id = (select * from (select user_id from trade_order where id = 1001) first) where id = 1002",

@@ -43,11 +43,11 @@ async fn recording_a_new_order_does_not_read_those_that_wait() {
 async fn returning_a_coupon_of_mall_does_not_read_those_of_other_members() {
     let world = World::new().await;
     let shop = Shop::open(&world, "mall").await;
-    // 4,000 members have ten coupons each, of 100 kinds.
+    // 4,000 members have ten coupons each, of 20 kinds.
     shop.execute(
         "insert into sms_coupon_history (coupon_id, member_id, use_status)
              with recursive numbers (n) as (select 0 union all select n + 1 from numbers where n < 199)
-             select b.n % 100, (200 * a.n + b.n) % 4000, 0 from numbers a, numbers b order by a.n, b.n;
+             select b.n % 20, (200 * a.n + b.n) % 4000, 0 from numbers a, numbers b order by a.n, b.n;
          analyze table sms_coupon_history",
     )
     .await;
@@ -57,7 +57,8 @@ async fn returning_a_coupon_of_mall_does_not_read_those_of_other_members() {
     let reply = store.settle(&requests, &Actor::on_timeout("test"), None).await.unwrap();
     assert!(matches!(reply_of(&reply, "101"), ItemReply::Done(_)), "{reply:?}");
     let entries = shop.status("Handler_read_next").await - before;
-    assert!(entries < 200, "{entries} entries of indexes were read");
+    // Each kind has 2,000 entries. MySQL also counts some 200 for reading the definitions of the tables.
+    assert!(entries < 1000, "{entries} entries of indexes were read");
     world.close().await;
 }
 
@@ -76,14 +77,14 @@ async fn gaps_between_ids_do_not_enlarge_the_queries_and_late_rows_are_found_in_
         .await;
     };
     insert((1..=900).map(|order| order << 32).collect()).await;
-    assert_eq!(database.find_new(&mut search).await.unwrap().waiting.len(), 900);
+    assert_eq!(search.poll().await.unwrap().waiting.len(), 900);
 
     let late = (500 << 32) + 7;
     insert(vec![late]).await;
     let before = shop.status("Bytes_received").await;
     let mut found = Vec::new();
     for _ in 0..10 {
-        found.extend(database.find_new(&mut search).await.unwrap().waiting.into_iter().map(|order| order.id));
+        found.extend(search.poll().await.unwrap().waiting.into_iter().map(|order| order.id));
     }
 
     assert_eq!(found, [id(&late.to_string())]);
@@ -104,7 +105,7 @@ async fn polls_by_a_numeric_time_share_their_prepared_statements() {
         let row = format!("{order}, 1, unix_timestamp() - 3000 + 60 * {order}, 1, 0");
         shop.execute(&format!("insert into oms_order (id, member_id, create_time, pay_amount, status) values ({row})"))
             .await;
-        let found = database.find_new(&mut search).await.unwrap().waiting;
+        let found = search.poll().await.unwrap().waiting;
         assert!(found.iter().any(|found| found.id == id(&order.to_string())), "{found:?}");
     }
 

@@ -1,7 +1,7 @@
 //! Orders change while they close, statements fail, and processes die in between.
 
-use mysql::ShopFile;
 use order::{Money, Receipt};
+use shop_file::ShopFile;
 use store::{Actor, ItemReply, PageRequest, Payment, PaymentOutcome, StoreError};
 use tests::{World, eventually, repository};
 

@@ -1,6 +1,6 @@
 //! Customers hold rows that a close needs.
 
-use mysql::CloseResult;
+use connector::Outcome;
 use order::OrderId;
 use sqlx::Connection as _;
 use store::{Actor, ItemReply};
@@ -77,7 +77,7 @@ async fn rights_on_the_changed_columns_suffice_for_stock() {
     )
     .await;
     let database = shop.database_at(&shop.url().replace("root@", "stocker@"));
-    assert_eq!(close(&database, &[id("101")]).await, [CloseResult::Closed]);
+    assert_eq!(close(&database, &[id("101")]).await, [Outcome::Done(None)]);
     world.close().await;
 }
 
@@ -100,7 +100,7 @@ async fn two_processes_close_orders_with_the_same_stock_side_by_side() {
     let (odd, even): (Vec<_>, Vec<_>) =
         ids.into_iter().partition(|id| id.as_str().ends_with(['1', '3', '5', '7', '9']));
     let (one, other) = tokio::join!(close(&processes[0], &odd), close(&processes[1], &even));
-    assert_eq!([one, other].concat(), vec![CloseResult::Closed; 200]);
+    assert_eq!([one, other].concat(), vec![Outcome::Done(None); 200]);
     assert_eq!(shop.texts("select sum(lock_stock) from pms_sku_stock").await, ["0"]);
     world.close().await;
 }

@@ -4,6 +4,8 @@
 //! - `close 101 8850 alipay:2026…`: an order that is due, its amount, and its trades
 //! - `oms_order 101 status 4`: table, primary key, column and new value. `now` is the time of the close, and a `+` before
 //!   the key stands for a new row
+//!
+//! `released` has the shop files of the first release with that format, which must keep their results.
 
 mod bulk_updates;
 mod checks;
@@ -12,14 +14,18 @@ mod connections;
 mod costs;
 mod demo;
 mod dev;
+mod equivalence;
 mod faults;
 mod identity;
 mod locks;
 mod payment_outcomes;
 mod payments;
+mod previews;
 mod proxies;
 mod reminders;
 mod search;
 mod shop;
+mod small_shop;
+mod statements;
 mod time_zones;
 mod watch;

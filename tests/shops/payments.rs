@@ -6,7 +6,7 @@ use std::time::Duration;
 use database::Purpose;
 use gateway_sim::{Simulator, State};
 use order::{Money, OrderStatus, Receipt};
-use remote::{RemoteStore, ShopServiceSettings, ShopTables};
+use remote::{RemoteStore, ShopServiceSettings, TableBackend};
 use secrecy::SecretString;
 use serde_json::Value;
 use signed::{Environment, RandomNonce, SystemClock};
@@ -136,7 +136,7 @@ async fn a_service_of_the_shop_can_record_a_payment() {
         nonce: Arc::new(RandomNonce::default()),
     };
     let client = world.client(4, Purpose::Settle);
-    let tables = ShopTables::new(shop.database(), client.clone())
+    let tables = TableBackend::new(shop.database(), client.clone())
         .recording_payments_by(Some(Arc::new(remote::ShopService::new(&settings, environment).unwrap())));
     let store = RemoteStore::new(Arc::new(tables), RemoteOrderTable::new(client));
     load(&store, &["401"]).await;

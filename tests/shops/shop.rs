@@ -2,10 +2,12 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use connector::{Connector, ConnectorError, OrderLookup, Outcome};
 use database::Purpose;
-use mysql::{CloseResult, LoadedShopOrder, ShopDatabase, ShopFile, ShopUrl};
+use mysql::MySqlUrl;
 use order::OrderId;
-use remote::{RemoteStore, ShopTables};
+use remote::{RemoteStore, TableBackend};
+use shop_file::ShopFile;
 use sqlx::mysql::MySqlRow;
 use sqlx::{AssertSqlSafe, Column as _, MySqlConnection, Row as _};
 use store::{CloseRequest, ItemReply, OrderStore, RemoteOrderTable, Reply};
@@ -145,10 +147,15 @@ impl Shop {
         }
     }
 
-    fn describe(&self, text: &str, changes: &[(&str, &str)]) {
+    pub(crate) fn describe(&self, text: &str, changes: &[(&str, &str)]) {
         let edited = changes.iter().fold(text.to_owned(), |text, (from, to)| text.replace(from, to));
         std::fs::create_dir_all(&self.folder).unwrap();
         std::fs::write(self.file(), edited).unwrap();
+    }
+
+    /// Switches to the file of the first release with shop files.
+    pub(crate) fn use_released_file(&self) {
+        self.describe(&read(&format!("tests/shops/released/{}.toml", self.name)), &WITHOUT_GATEWAYS);
     }
 
     /// States in the file that the test backdates its orders.
@@ -171,12 +178,12 @@ impl Shop {
     }
 
     /// Returns the database as a new process sees it, with the file that comes with Overdue.
-    pub(crate) fn database(&self) -> Arc<ShopDatabase> {
+    pub(crate) fn database(&self) -> Arc<dyn Connector> {
         self.database_at(&self.url())
     }
 
     /// Returns the same for another user, or behind a proxy.
-    pub(crate) fn database_at(&self, url: &str) -> Arc<ShopDatabase> {
+    pub(crate) fn database_at(&self, url: &str) -> Arc<dyn Connector> {
         database(ShopFile::read(self.file().as_ref()).unwrap(), url)
     }
 
@@ -187,14 +194,14 @@ impl Shop {
 
     pub(crate) fn store_by(&self, world: &World, file: ShopFile) -> Arc<dyn OrderStore> {
         let client = world.client(4, Purpose::Settle);
-        let tables = ShopTables::new(database(file, &self.url()), client.clone());
+        let tables = TableBackend::new(database(file, &self.url()), client.clone());
         Arc::new(RemoteStore::new(Arc::new(tables), RemoteOrderTable::new(client)))
     }
 }
 
-fn database(file: ShopFile, url: &str) -> Arc<ShopDatabase> {
-    let url = ShopUrl::parse(&url.to_owned().into()).unwrap();
-    Arc::new(ShopDatabase::new(file, Some(url), None).unwrap())
+fn database(file: ShopFile, url: &str) -> Arc<dyn Connector> {
+    let url = MySqlUrl::parse(&url.to_owned().into()).unwrap();
+    mysql::connector(file, Some(url), None).unwrap()
 }
 
 fn text(row: &MySqlRow, column: usize) -> Option<String> {
@@ -253,13 +260,17 @@ pub(crate) fn reply_of<'a, T>(reply: &'a Reply<T>, text: &str) -> &'a ItemReply<
     &reply.items[&id(text)]
 }
 
-/// Loads and closes orders.
-pub(crate) async fn close(database: &ShopDatabase, ids: &[OrderId]) -> Vec<CloseResult> {
+/// Loads and closes orders, and returns their outcomes in the same order.
+pub(crate) async fn close(database: &Arc<dyn Connector>, ids: &[OrderId]) -> Vec<Outcome> {
+    try_close(database, ids).await.unwrap()
+}
+
+pub(crate) async fn try_close(database: &Arc<dyn Connector>, ids: &[OrderId]) -> Result<Vec<Outcome>, ConnectorError> {
     let (_, loaded) = database.load(ids).await.unwrap();
     let order = |id: &OrderId| match &loaded[id] {
-        LoadedShopOrder::Order(order) => (id.clone(), order.revision.clone()),
+        OrderLookup::Order(order) => (id.clone(), order.revision.clone()),
         other => panic!("{id}: {other:?}"),
     };
-    let (_, results) = database.close(&ids.iter().map(order).collect::<Vec<_>>()).await.unwrap();
-    results.into_values().collect()
+    let (_, results) = database.close(&ids.iter().map(order).collect::<Vec<_>>()).await?;
+    Ok(ids.iter().map(|id| results[id].clone().unwrap()).collect())
 }

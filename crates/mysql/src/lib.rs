@@ -1,20 +1,16 @@
-//! Orders in a shop's own MySQL or MariaDB, closed by the SQL statements of a shop file, such as
-//! `examples/shops/mall.toml`. Begin with `file`, which reads that file, and `orders`, which loads and closes orders.
-//! `search` finds waiting orders, `check` tests a file, and `start` drafts one for `overdue shop init`.
+//! MySQL and MariaDB as the database of a shop file. [`connector()`] combines a file with this driver: `connection`
+//! logs in, `session` and `dialect` implement the traits of `sql-connector`, and `draft` writes a first file for
+//! `overdue shop init`.
 
-mod check;
+mod catalog;
 mod connection;
-mod file;
-mod orders;
-mod search;
-mod start;
-mod statement;
-mod time_zone;
-mod value;
+mod dialect;
+mod draft;
+mod error;
+mod session;
+mod setup;
+mod values;
+mod wire;
 
-pub use check::{Report, RowChange, RowChangeKind, Severity, Trial};
-pub use connection::{ReadUrl, ShopError, ShopFault, ShopUrl};
-pub use file::{BadShopFile, ShopFile};
-pub use orders::{CloseResult, LoadedShopOrder, OrderTimes, ShopDatabase, ShopOrder, ShopPayment, ShopTrade};
-pub use search::{FoundOrder, FoundOrders, NewOrders, OrderTerms, TablePart};
-pub use start::{MALL, start_file};
+pub use connection::{MySqlUrl, ReadUrl, connector};
+pub use draft::{MALL, draft_file};

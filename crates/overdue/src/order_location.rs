@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
+use connector::Connector;
 use database::Client;
-use mysql::ShopDatabase;
 use order::LatePayments;
-use remote::{RemoteStore, Shop, ShopService, ShopServiceSettings, ShopTables};
+use remote::{OrderBackend, RemoteStore, ShopService, ShopServiceSettings, TableBackend};
 use signed::Environment;
 use store::{OrderStore, PostgresStore, RemoteOrderTable, ServiceKind};
 use watch::OrderReader;
@@ -24,7 +24,7 @@ pub(crate) enum OrderLocation {
     ShopService(Arc<ShopService>),
     /// A MySQL or MariaDB database of the shop. The second part is the shop's service that records payments, if the
     /// shop file names one.
-    ShopTables(Arc<ShopDatabase>, Option<Arc<ShopService>>),
+    ShopTables(Arc<dyn Connector>, Option<Arc<ShopService>>),
 }
 
 impl OrderLocation {
@@ -32,8 +32,8 @@ impl OrderLocation {
         if let Some(database) = settings.tables()? {
             let service =
                 |url: String| shop_service(settings, move |settings| settings.payment_service(&url).map(Some));
-            let payments = database.payment_service().map(str::to_owned).map_or(Ok(None), service)?;
-            return Ok(Self::ShopTables(Arc::new(database), payments));
+            let payments = database.profile().payment_service.clone().map_or(Ok(None), service)?;
+            return Ok(Self::ShopTables(database, payments));
         }
         let service = shop_service(settings, ShopSettings::service)?;
         Ok(service.map_or(Self::Database, Self::ShopService))
@@ -52,21 +52,21 @@ impl OrderLocation {
         OrderReader::new(client, self.remote(client))
     }
 
-    fn remote(&self, client: &Client) -> Option<Arc<dyn Shop>> {
+    fn remote(&self, client: &Client) -> Option<Arc<dyn OrderBackend>> {
         match self {
             Self::Database => None,
             Self::ShopService(service) => Some(service.clone()),
             Self::ShopTables(database, payments) => {
-                let shop = ShopTables::new(Arc::clone(database), client.clone());
+                let shop = TableBackend::new(Arc::clone(database), client.clone());
                 Some(Arc::new(shop.recording_payments_by(payments.clone())))
             }
         }
     }
 
     /// Returns the database of the shop, if it has the orders.
-    pub(crate) fn tables(&self) -> Option<&ShopDatabase> {
+    pub(crate) fn tables(&self) -> Option<&dyn Connector> {
         match self {
-            Self::ShopTables(database, _) => Some(database),
+            Self::ShopTables(database, _) => Some(&**database),
             Self::Database | Self::ShopService(_) => None,
         }
     }
@@ -119,7 +119,7 @@ impl OrderLocation {
         match self {
             Self::Database => store::OrderLocation::Database,
             Self::ShopService(_) => store::OrderLocation::ShopService,
-            Self::ShopTables(database, _) => store::OrderLocation::ShopTables(database.table()),
+            Self::ShopTables(database, _) => store::OrderLocation::ShopTables(database.profile().table.clone()),
         }
     }
 
@@ -133,7 +133,7 @@ impl OrderLocation {
         match self {
             Self::Database => None,
             Self::ShopService(service) => Some(("the shop's service", service.host())),
-            Self::ShopTables(database, _) => Some(("the shop's database", database.address().to_owned())),
+            Self::ShopTables(database, _) => Some(("the shop's database", database.profile().address.clone())),
         }
     }
 }

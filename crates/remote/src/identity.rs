@@ -7,8 +7,8 @@ use order::{OrderId, OrderStatus};
 use store::{CopiedOrder, ItemReply, LoadedOrder, ReusedIds, StoreError};
 use time::{Duration, OffsetDateTime};
 
+use crate::backend::{LoadResult, OrderBackend, ReportedOrder};
 use crate::replies::reply_to_load;
-use crate::shop::{LoadResult, ReportedOrder, Shop};
 use crate::zone_shift::is_zone_shift;
 
 /// Relation of a reported order to the copy with its ID.
@@ -25,7 +25,7 @@ enum Identity {
 /// Moves the copies of replaced orders aside, so that the reported orders get their own. Orders that must not be
 /// written into a copy now are removed from `reported`, and get a reply.
 pub(crate) async fn separate_new_orders(
-    shop: &dyn Shop,
+    shop: &dyn OrderBackend,
     table: &ReusedIds,
     reported: &mut HashMap<OrderId, ReportedOrder>,
 ) -> Result<HashMap<OrderId, ItemReply<LoadedOrder>>, StoreError> {

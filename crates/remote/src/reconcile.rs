@@ -4,18 +4,19 @@
 
 use std::collections::HashMap;
 
+use connector::Outcome;
 use order::{OrderId, OrderStatus};
 use store::{Actor, BegunClose, BegunCloses, CloseRequest, ItemReply, LoadedOrder, RemoteOrderTable, StoreError};
 
+use crate::backend::{LoadResult, OrderBackend, ReportedOrder};
 use crate::replies::{UNANSWERED, close_request, reply_to_close, reply_to_load};
-use crate::shop::{LoadResult, Outcome, ReportedOrder, Shop};
 
 /// Replies for the orders that must be loaded again, or need an operator.
 type Replies = HashMap<OrderId, ItemReply<LoadedOrder>>;
 
 /// Updates Overdue's table from the state of orders at the shop.
 pub(crate) struct Reconciler<'a> {
-    pub(crate) shop: &'a dyn Shop,
+    pub(crate) shop: &'a dyn OrderBackend,
     pub(crate) table: &'a RemoteOrderTable,
     /// Overdue's notes of the closes that it has begun in the shop's tables. `None` if the shop is a service, which
     /// remembers Overdue's closes itself, by their idempotency keys.
@@ -195,7 +196,7 @@ impl Reconciler<'_> {
 /// during a close, the notes are kept as finished instead of deleted, so that `search/pending_orders.rs` loads the
 /// trades of these orders once more a minute later.
 pub(crate) async fn settle_begun(
-    shop: &dyn Shop,
+    shop: &dyn OrderBackend,
     begun: &BegunCloses,
     recorded: &[&OrderId],
 ) -> Result<(), StoreError> {

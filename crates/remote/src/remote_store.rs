@@ -17,17 +17,17 @@ use store::{
 };
 use trace::TraceParent;
 
+use crate::backend::{LoadResult, OrderBackend, ReportedOrder, Settled};
 use crate::identity::separate_new_orders;
 use crate::missed_orders::MissedOrders;
 use crate::reconcile::Reconciler;
 use crate::replies::{close_request, remote_order, reply_to_load};
-use crate::shop::{LoadResult, ReportedOrder, Settled, Shop};
 use crate::unclear_orders::UnclearOrders;
 
 /// Order store for orders that a shop has. The shop reports the state of an order, and closes it together with its
 /// stock. Overdue keeps everything about payments itself, in a row per order in the [`RemoteOrderTable`].
 pub struct RemoteStore {
-    shop: Arc<dyn Shop>,
+    shop: Arc<dyn OrderBackend>,
     table: RemoteOrderTable,
     /// Record of the closes that Overdue has begun. `None` if the shop remembers them itself, as a service does.
     begun: Option<BegunCloses>,
@@ -38,7 +38,7 @@ pub struct RemoteStore {
 impl RemoteStore {
     /// Creates the order store from the shop and Overdue's table for its orders.
     #[must_use]
-    pub fn new(shop: Arc<dyn Shop>, table: RemoteOrderTable) -> Self {
+    pub fn new(shop: Arc<dyn OrderBackend>, table: RemoteOrderTable) -> Self {
         let begun = (!shop.remembers_closes()).then(|| table.begun_closes());
         Self { shop, table, begun, unclear: UnclearOrders::default(), missed: MissedOrders::default() }
     }

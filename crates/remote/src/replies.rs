@@ -3,10 +3,11 @@
 
 use std::time::Duration;
 
+use connector::{NoVerdict, Outcome};
 use order::OrderId;
 use store::{CloseRequest, ItemReply, RemoteOrder};
 
-use crate::shop::{LoadResult, NoVerdict, Outcome, ReportedOrder};
+use crate::backend::{LoadResult, ReportedOrder};
 
 /// Delay before an order is handled again if the service has responded for others, but not for this one.
 pub(crate) const UNANSWERED: Duration = Duration::from_secs(1);

@@ -3,7 +3,7 @@ use std::sync::Arc;
 
 use database::Client;
 use order::{OrderFacts, OrderId, OrderStatus, PaymentFacts, PaymentState, Prepay};
-use remote::{LoadResult, ReportedOrder, Shop, reply_to_load};
+use remote::{LoadResult, OrderBackend, ReportedOrder, reply_to_load};
 use store::{
     ItemReply, LoadedOrder, OrderStore as _, PendingOrder, PostgresStore, Reply, ServerTime, ShopSearch, StoreError,
     StoreResult, WatchLog,
@@ -22,7 +22,7 @@ enum Place {
     /// Overdue's tables, or views.
     Postgres(PostgresStore),
     /// Service or database of the shop.
-    Shop(Arc<dyn Shop>),
+    Shop(Arc<dyn OrderBackend>),
 }
 
 /// Placeholder for the start of a trade for which the shop reports no time. `WatchingStore` replaces it by the time at
@@ -35,7 +35,7 @@ const PAGE_ORDERS: usize = 4096;
 impl OrderReader {
     /// Returns a reader of this shop's orders, or, without one, of those in the database of `client`.
     #[must_use]
-    pub fn new(client: &Client, shop: Option<Arc<dyn Shop>>) -> Self {
+    pub fn new(client: &Client, shop: Option<Arc<dyn OrderBackend>>) -> Self {
         let place = shop.map_or_else(|| Place::Postgres(PostgresStore::new(client.clone())), Place::Shop);
         Self { client: client.clone(), place }
     }

@@ -3,13 +3,15 @@
 use std::io;
 
 use authorities::tls::Verify;
+use connector::ErrorKind;
 use rustls::CertificateError;
+use sql_connector::{Cause, SqlError};
 use sqlx::ConnectOptions as _;
 use sqlx::mysql::{MySqlConnectOptions, MySqlConnection, MySqlSslMode};
 
-use super::error::{ShopError, ShopFault};
 use super::tls_bridge;
-use super::url::{ShopUrl, TlsMode};
+use super::url::{MySqlUrl, TlsMode};
+use crate::error::sql_error;
 
 /// Size of the cache of prepared statements per connection. It is large because replacing a statement in a full cache
 /// costs 40 ms, while rows are locked: the driver sends two packets, and TCP holds the second one back.
@@ -27,7 +29,7 @@ pub(super) struct Login {
 }
 
 /// Logs in. With `sslmode=prefer`, a failed handshake is followed by an attempt without TLS.
-pub(super) async fn log_in(url: &ShopUrl) -> Result<Login, ShopError> {
+pub(super) async fn log_in(url: &MySqlUrl) -> Result<Login, SqlError> {
     match connect(url).await {
         Ok(connection) => Ok(Login { connection, tls_failure: None }),
         Err(error) if url.tls.mode == TlsMode::Prefer && is_failed_handshake(&error) => {
@@ -42,7 +44,7 @@ pub(super) async fn log_in(url: &ShopUrl) -> Result<Login, ShopError> {
     }
 }
 
-async fn connect(url: &ShopUrl) -> Result<MySqlConnection, sqlx::Error> {
+async fn connect(url: &MySqlUrl) -> Result<MySqlConnection, sqlx::Error> {
     let verify = match (url.tls.mode, &url.tls.root) {
         (TlsMode::VerifyCa, Some(_)) => Verify::Authority,
         (TlsMode::VerifyFull, Some(_)) => Verify::AuthorityAndName,
@@ -61,7 +63,7 @@ fn driver_options(options: &MySqlConnectOptions) -> MySqlConnectOptions {
 }
 
 /// Adds advice to the error of a login.
-fn explain(error: sqlx::Error, url: &ShopUrl) -> ShopError {
+fn explain(error: sqlx::Error, url: &MySqlUrl) -> SqlError {
     if is_failed_handshake(&error) || matches!(error, sqlx::Error::Tls(_)) {
         let advice = match tls_error(&error) {
             Some(rustls::Error::InvalidCertificate(problem)) if !matches!(problem, CertificateError::Other(_)) => {
@@ -71,11 +73,11 @@ fn explain(error: sqlx::Error, url: &ShopUrl) -> ShopError {
             _ => TLS_ADVICE,
         };
         let text = format!("the URL requires TLS, but the handshake failed ({}): {advice}", trace::causes(&error));
-        return ShopError::new(ShopFault::Unreachable, text);
+        return SqlError::new(ErrorKind::Unreachable, text);
     }
 
-    let mut error = ShopError::from(error);
-    if error.is_refused_login() && url.has_escaped_password {
+    let mut error = sql_error(error);
+    if error.cause == Cause::Login && url.has_escaped_password {
         error.text.push_str("; if the password contains a percent sign, write it as %25 in the URL");
     }
     error

@@ -5,10 +5,12 @@ use std::path::PathBuf;
 
 use clap::Subcommand;
 use comfy_table::{Table, presets};
+use connector::{ConnectorError, ErrorKind, PlannedStatement, Report, RowChange, RowChangeKind, Severity, Trial};
 use finding::Finding;
-use mysql::{Report, RowChange, RowChangeKind, Severity, ShopDatabase, ShopError, ShopFault, ShopFile, ShopUrl, Trial};
+use mysql::MySqlUrl;
 use order::{Deadline, OrderId};
 use secrecy::{ExposeSecret, SecretString};
+use shop_file::ShopFile;
 
 use super::shop_service;
 use crate::failure::{Failure, Kind};
@@ -49,14 +51,14 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
 }
 
 async fn init(url: Option<&SecretString>, settings: &ShopDatabaseSettings) -> Result<(), Failure> {
-    let given = url.map(ShopUrl::parse).transpose().map_err(Failure::settings)?;
+    let given = url.map(MySqlUrl::parse).transpose().map_err(Failure::settings)?;
     let missing =
         || Failure::settings("name the shop's database: overdue shop init mysql://USER@HOST/DATABASE".to_owned());
     let database = given.or(settings.url()?).ok_or_else(missing)?;
-    // `start_file` drafts the shop file from the tables of the database. The URL is written into the file only if it
+    // `draft_file` drafts the shop file from the tables of the database. The URL is written into the file only if it
     // was given as an argument.
     let text = url.map(|url| url.expose_secret().trim());
-    print(mysql::start_file(&database, text).await.map_err(failure)?.trim_end());
+    print(mysql::draft_file(&database, text).await.map_err(failure)?.trim_end());
     print_to_stderr("test the file with `overdue shop check FILE`: it changes nothing");
     Ok(())
 }
@@ -68,16 +70,20 @@ async fn check(
     gateway_settings: &GatewaySettings,
 ) -> Result<(), Failure> {
     let file = ShopFile::read(file).map_err(|mistake| Failure::settings(mistake.to_string()))?;
-    let database = ShopDatabase::new(file, settings.url()?, None);
+    let database = mysql::connector(file, settings.url()?, None);
     let database = database.map_err(|mistake| Failure::settings(mistake.to_string()))?;
     let report = database.check(ids, &gateways(gateway_settings)?.names()).await.map_err(failure)?;
-    print(format_args!("{} at {}", escape(&report.server), database.address()));
-    report.trials.iter().for_each(|trial| print_trial(&report, trial, database.unqueried_gateways()));
+
+    let profile = database.profile();
+    print(format_args!("{} at {}", escape(&report.server), profile.address));
+    report.trials.iter().for_each(|trial| print_trial(&report, trial, &profile.unqueried_gateways));
+    print_plan(&report.plan);
+
     for (severity, Finding { problem, advice, .. }) in &report.findings {
         let kind = if *severity == Severity::Note { "note: " } else { "" };
         print(format_args!("- {kind}{}\n  -> {advice}", escape(problem)));
     }
-    if let Some(advice) = database.own_timeout() {
+    if let Some(advice) = &profile.own_timeout {
         print(format_args!(
             "- The shop's own timeout must be off, or later than that in this file, because it does not query the gateway.\n  -> {advice}"
         ));
@@ -131,14 +137,33 @@ fn print_trial(report: &Report, Trial { ids, order, is_payment, changes }: &Tria
         }
     }
     print(table);
-    print("Nothing was changed: the transaction was rolled back.");
+    if !report.has_incomplete_rollback {
+        print("Nothing was changed: the transaction was rolled back.");
+    }
+}
+
+/// Prints which statements are batched.
+fn print_plan(plan: &[PlannedStatement]) {
+    if plan.is_empty() {
+        return;
+    }
+
+    print("\nWhen several orders close together:");
+    for PlannedStatement { line, key, unbatched_because } in plan {
+        let mode = match unbatched_because {
+            Some(reason) => format!("order by order: {}", escape(reason)),
+            None => "batched".to_owned(),
+        };
+        print(format_args!("   line {line:<4} {key:<12} {mode}"));
+    }
+    print("");
 }
 
 /// Chooses the exit code: a mistake in the shop file or the URL is an invalid setting; refused access and all other
 /// errors count as an unreachable server.
-fn failure(error: ShopError) -> Failure {
-    let kind = match error.fault {
-        ShopFault::Misconfigured if !error.is_refused_access() => Kind::Settings,
+fn failure(error: ConnectorError) -> Failure {
+    let kind = match error.kind {
+        ErrorKind::Misconfigured if !error.is_access_denied => Kind::Settings,
         _ => Kind::Unreachable,
     };
     Failure::new(kind, error)

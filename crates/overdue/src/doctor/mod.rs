@@ -94,7 +94,7 @@ pub(crate) async fn examine(scope: &Scope, needs_broker: bool) -> Result<Diagnos
             let reminds = !scope.reminders.remind_before.is_empty();
             report.findings.extend(shop::examine_service(service, reminds, scope.late_payments.rule().treatment).await);
         }
-        OrderLocation::ShopTables(database, _) => report.findings.extend(shop::examine_database(database).await),
+        OrderLocation::ShopTables(database, _) => report.findings.extend(shop::examine_database(&**database).await),
     }
     if needs_broker || scope.broker.is_set() {
         examine_broker(scope, clock, &mut report).boxed().await?;

@@ -2,8 +2,8 @@
 
 use std::time::Instant;
 
+use connector::{Connector, ErrorKind};
 use finding::Finding;
-use mysql::{ShopDatabase, ShopFault};
 use order::LatePayments;
 use remote::{CallFault, Feature, ShopService};
 
@@ -12,8 +12,8 @@ use remote::{CallFault, Feature, ShopService};
 const SKEW_MAX: time::Duration = time::Duration::seconds(5);
 
 /// Examines a database with the shop's orders.
-pub(super) async fn examine_database(database: &ShopDatabase) -> Vec<Finding> {
-    let object = format!("the shop's database at {}", database.address());
+pub(super) async fn examine_database(database: &dyn Connector) -> Vec<Finding> {
+    let object = format!("the shop's database at {}", database.profile().address);
     let examined = async {
         database.ready().await?;
         database.examine().await
@@ -22,8 +22,8 @@ pub(super) async fn examine_database(database: &ShopDatabase) -> Vec<Finding> {
         Ok(findings) => return findings,
         Err(error) => error,
     };
-    let advice = match error.fault {
-        ShopFault::Misconfigured => "`overdue shop check` tests the shop file",
+    let advice = match error.kind {
+        ErrorKind::Misconfigured => "`overdue shop check` tests the shop file",
         _ => "check that the database runs and can be reached from this machine; no order is settled until then",
     };
     vec![Finding::new(object, error.to_string(), advice)]

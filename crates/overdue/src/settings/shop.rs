@@ -2,9 +2,11 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use clap::Args;
-use mysql::{ReadUrl, ShopDatabase, ShopFile, ShopUrl};
+use connector::Connector;
+use mysql::{MySqlUrl, ReadUrl};
 use remote::ShopServiceSettings;
 use secrecy::SecretString;
+use shop_file::ShopFile;
 use url::Url;
 
 use super::command_line::defaults;
@@ -59,10 +61,10 @@ impl ShopDatabaseSettings {
     }
 
     /// Returns the URL, or `None` if neither flag nor variable sets it. The URL in the shop file applies then.
-    pub(crate) fn url(&self) -> Result<Option<ShopUrl>, Failure> {
+    pub(crate) fn url(&self) -> Result<Option<MySqlUrl>, Failure> {
         let variables = [env::OVERDUE_SHOP_DATABASE_URL, env::OVERDUE_SHOP_DATABASE_URL_FILE];
         let url = value_or_file(&self.shop_database_url, &self.shop_database_url_file, variables)?.map(bare_url);
-        let parsed = url.map(|url| ShopUrl::parse(&url)).transpose();
+        let parsed = url.map(|url| MySqlUrl::parse(&url)).transpose();
         parsed.map_err(|mistake| Failure::settings(format!("{}: {mistake}", env::OVERDUE_SHOP_DATABASE_URL)))
     }
 }
@@ -79,7 +81,7 @@ impl ShopSettings {
     }
 
     /// Returns the shop's database as the shop file describes it, or `None` if no shop file is set.
-    pub(crate) fn tables(&self) -> Result<Option<ShopDatabase>, Failure> {
+    pub(crate) fn tables(&self) -> Result<Option<Arc<dyn Connector>>, Failure> {
         let Some(file) = &self.shop_file else { return Ok(None) };
         if self.shop_url.is_some() {
             let both =
@@ -90,7 +92,7 @@ impl ShopSettings {
         let settings = self.database.clone();
         let read_again: ReadUrl = Arc::new(move || settings.url().ok()?);
         let file = ShopFile::read(file).map_err(Failure::settings)?;
-        let database = ShopDatabase::new(file, self.database.url()?, Some(read_again));
+        let database = mysql::connector(file, self.database.url()?, Some(read_again));
         database.map(Some).map_err(Failure::settings)
     }
 

@@ -5,14 +5,15 @@
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
+use connector::Outcome;
 use order::{OrderId, OrderStatus};
 use store::{Actor, CloseRequest, ClosedOrder, ItemReply, Reply, ServerTime, StoreError, StoreResult};
 use trace::TraceParent;
 
 use super::RemoteStore;
+use crate::backend::{LoadResult, Settled};
 use crate::reconcile::settle_begun;
 use crate::replies::reply_to_close;
-use crate::shop::{LoadResult, Outcome, Settled};
 
 /// Maximum number of orders that are closed before their closes are recorded, if the shop does not remember them.
 const CLOSES_MAX: usize = 2048;

@@ -2,6 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
+use connector::{Outcome, Verdicts};
 use order::{OrderId, OrderStatus, PaymentFacts, PaymentState};
 use store::{
     Actor, ItemReply, OrderStore as _, Payment, PaymentOutcome, ReceivedPayment, Reply, ServerTime, ShopRecord,
@@ -11,8 +12,8 @@ use time::OffsetDateTime;
 use trace::TraceParent;
 
 use super::RemoteStore;
+use crate::backend::{LoadResult, Settled};
 use crate::replies::{missing_reply, reply_to, reply_to_load};
-use crate::shop::{LoadResult, Outcome, Settled, Verdicts};
 
 type PaymentReplies = HashMap<OrderId, ItemReply<PaymentOutcome>>;
 

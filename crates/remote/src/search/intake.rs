@@ -1,7 +1,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use mysql::{FoundOrder, FoundOrders, ShopDatabase};
+use connector::{Connector, FoundOrder, FoundOrders};
 use order::{Deadline, Money, OrderId, OrderStatus, Prepay};
 use store::{
     BegunCloses, ItemReply, OrderStore as _, RemoteOrder, RemotePayment, ShopSearch, StoreError, WatchLog, load_apart,
@@ -15,7 +15,7 @@ use crate::tables::{Deadlines, Source, pending_orders};
 /// `Intake` copies the orders that the search has found in the shop's tables into Overdue's table, and arms them.
 /// During a watch it writes them into the record of the watch instead.
 pub(super) struct Intake {
-    pub(super) database: Arc<ShopDatabase>,
+    pub(super) connector: Arc<dyn Connector>,
     pub(super) deadlines: Deadlines,
     pub(super) trades: TradeNumbers,
     pub(super) store: RemoteStore,

@@ -15,9 +15,9 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
+use connector::Connector;
 use database::Client;
 use futures_util::future::OptionFuture;
-use mysql::ShopDatabase;
 use store::{BegunCloses, ShopSearch, StoreError, WatchLog};
 use time::OffsetDateTime;
 use trace::Throttle;
@@ -25,7 +25,7 @@ use trace::Throttle;
 use self::intake::Intake;
 use self::trade_numbers::TradeNumbers;
 use crate::tables::Deadlines;
-use crate::{RemoteStore, ShopTables};
+use crate::{RemoteStore, TableBackend};
 
 /// Search for orders in the tables of a shop.
 pub struct OrderSearch {
@@ -48,16 +48,16 @@ impl OrderSearch {
     /// connects to Overdue's own database.
     #[must_use]
     pub fn new(
-        database: Arc<ShopDatabase>,
+        connector: Arc<dyn Connector>,
         client: &Client,
         is_leader: impl Fn() -> bool + Send + Sync + 'static,
     ) -> Self {
-        let shop = ShopTables::new(Arc::clone(&database), client.clone());
+        let shop = TableBackend::new(Arc::clone(&connector), client.clone());
         let store = RemoteStore::new(Arc::new(shop), store::RemoteOrderTable::new(client.clone()));
         let (record, closes) = (ShopSearch::new(client.clone()), BegunCloses::new(client.clone()));
-        let deadlines = Deadlines::new(Arc::clone(&database), client.clone());
-        let trades = TradeNumbers::new(Arc::clone(&database), client.clone());
-        let intake = Intake { database, trades, deadlines, store, record, closes, watch: None };
+        let deadlines = Deadlines::new(Arc::clone(&connector), client.clone());
+        let trades = TradeNumbers::new(Arc::clone(&connector), client.clone());
+        let intake = Intake { connector, trades, deadlines, store, record, closes, watch: None };
         Self {
             intake,
             is_leader: Box::new(is_leader),

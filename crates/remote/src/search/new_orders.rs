@@ -4,7 +4,7 @@
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use mysql::{NewOrders, ShopError};
+use connector::{ConnectorError, OrderFeed};
 use store::StoreError;
 use time::OffsetDateTime;
 
@@ -26,7 +26,7 @@ const RECORD_SEEN_EVERY: Duration = Duration::from_secs(5);
 
 /// Progress of the poll in this process.
 struct Cursor {
-    orders: NewOrders,
+    orders: Box<dyn OrderFeed>,
     /// Time of the last poll that reached the newest order.
     polled_at: Option<OffsetDateTime>,
     /// Last value of `polled_at` that was stored.
@@ -45,8 +45,8 @@ impl OrderSearch {
             match self.poll(&mut cursor).await {
                 Ok(pause) => tokio::time::sleep(pause).await,
                 Err(error) => {
-                    // The cursor is dropped and rebuilt from the stored position, because another process may have
-                    // advanced that meanwhile.
+                    // The cursor is dropped and rebuilt from the stored position, because it may have passed orders
+                    // that were not recorded, and another process may have advanced that position.
                     cursor = None;
                     self.wait_after(&error).await;
                 }
@@ -55,20 +55,20 @@ impl OrderSearch {
     }
 
     /// Polls once, records the orders that were found, and returns the pause before the next poll. If `cursor` is
-    /// `None`, it is created from the stored position. The cursor advances only after the orders are recorded.
+    /// `None`, it is created from the stored position. After an error, the cursor must be dropped.
     async fn poll(&self, cursor: &mut Option<Cursor>) -> Result<Duration, StoreError> {
-        let (database, record) = (&self.intake.database, &self.intake.record);
+        let record = &self.intake.record;
         let state = record.state().await?;
         let current = match cursor {
             Some(current) => current,
             None => cursor.insert(self.open_cursor(state.position.as_deref()).await?),
         };
-        let (mut next, started) = (current.orders.clone(), Instant::now());
-        let found = self.noting_outage(database.find_new(&mut next).await).await?;
+        let (feed, started) = (&mut current.orders, Instant::now());
+        let found = self.noting_outage(feed.poll().await).await?;
         let took = started.elapsed();
-        let pause = if next.has_more() {
+        let pause = if feed.has_more() {
             Duration::ZERO
-        } else if next.has_ids() || took < SLOW_POLL_MIN {
+        } else if feed.has_ids() || took < SLOW_POLL_MIN {
             POLL_EVERY
         } else {
             // Without an index on the time of creation, each poll reads the whole table.
@@ -78,11 +78,10 @@ impl OrderSearch {
         if state.is_away {
             record.record_outage(None).await?;
         }
-        let position = Some(next.position()).filter(|position| state.position.as_ref() != Some(position));
-        let source = if next.has_ids() { Source::NewIds(current.polled_at) } else { Source::Other };
+        let position = Some(feed.position()).filter(|position| state.position.as_ref() != Some(position));
+        let source = if feed.has_ids() { Source::NewIds(current.polled_at) } else { Source::Other };
         self.intake.take(&found, source, state.old_before, position.as_deref()).await?;
 
-        current.orders = next;
         if !current.orders.has_more() {
             self.note_seen_until(found.now, current).await?;
         }
@@ -91,17 +90,17 @@ impl OrderSearch {
 
     /// Continues the search at its stored position, or begins the first search.
     async fn open_cursor(&self, position: Option<&str>) -> Result<Cursor, StoreError> {
-        let (database, deadlines) = (&self.intake.database, &self.intake.deadlines);
+        let (connector, deadlines) = (&self.intake.connector, &self.intake.deadlines);
         self.has_read_table.store(false, Ordering::Relaxed);
-        deadlines.sightings.use_settings(&database.clock_settings()).await?;
+        deadlines.sightings.use_settings(&connector.profile().clock_settings).await?;
 
         if position.is_none()
-            && let Some(lag) = self.noting_outage(database.lag_of_future_orders().await).await?
+            && let Some(lag) = self.noting_outage(connector.lag_of_future_orders().await).await?
         {
             deadlines.reject_future_orders(lag).await?;
         }
 
-        let orders = self.noting_outage(database.new_orders(position).await).await?;
+        let orders = self.noting_outage(connector.new_orders(position).await).await?;
         if position.is_none() {
             self.intake.record.begin(&orders.position()).await?;
         }
@@ -122,7 +121,7 @@ impl OrderSearch {
 
     /// Passes on the result of a call to the shop's database. A failure is also recorded in Overdue's database, so that
     /// the console of every process shows the outage.
-    async fn noting_outage<T>(&self, result: Result<T, ShopError>) -> Result<T, StoreError> {
+    async fn noting_outage<T>(&self, result: Result<T, ConnectorError>) -> Result<T, StoreError> {
         match result {
             Ok(value) => Ok(value),
             Err(error) => {

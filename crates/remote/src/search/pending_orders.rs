@@ -56,7 +56,7 @@ impl OrderSearch {
             let (pending, next) = self.intake.record.pending(after.as_ref(), ORDERS_MAX).await?;
             let ids: Vec<OrderId> = pending.iter().map(|order| order.id.clone()).collect();
             let begun = Instant::now();
-            let found = self.intake.database.still_waiting(&ids).await.map_err(store_error)?;
+            let found = self.intake.connector.still_waiting(&ids).await.map_err(store_error)?;
             took += begun.elapsed();
             let checked = self.intake.deadlines.of_found(&found, Source::Other).await?;
             let waiting: HashSet<&OrderId> = found.waiting.iter().map(|order| &order.id).collect();

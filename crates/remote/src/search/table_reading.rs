@@ -5,7 +5,7 @@
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use mysql::TablePart;
+use connector::TablePart;
 use store::StoreError;
 use time::OffsetDateTime;
 
@@ -50,7 +50,7 @@ impl OrderSearch {
         while previous.as_ref().is_none_or(|part| !part.is_last()) {
             let old_before = self.old_before().await?;
             let begun = Instant::now();
-            let part = self.intake.database.waiting_after(previous.as_ref()).await.map_err(store_error)?;
+            let part = self.intake.connector.waiting_after(previous.as_ref()).await.map_err(store_error)?;
             let rest = begun.elapsed().saturating_mul(rest_factor);
 
             for deadline in self.intake.take(&part.orders, source, old_before, None).await? {
@@ -61,7 +61,7 @@ impl OrderSearch {
             tokio::time::sleep(rest).await;
         }
 
-        self.intake.record.record_old(old_count, has_recent && !self.intake.database.backdates()).await?;
+        self.intake.record.record_old(old_count, has_recent && !self.intake.connector.profile().backdates).await?;
         // A watch also records that it has now seen every pending order.
         if let Some((log, _)) = &self.intake.watch {
             log.record_listed().await?;

@@ -5,8 +5,8 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Instant;
 
+use connector::Connector;
 use database::Client;
-use mysql::ShopDatabase;
 use order::OrderId;
 use store::{RemoteOrderTable, StoreError, registered_gateways};
 use tokio::sync::Mutex;
@@ -20,15 +20,15 @@ const REST_FACTOR: u32 = 10;
 
 /// Reader of the trades of waiting orders.
 pub(super) struct TradeNumbers {
-    database: Arc<ShopDatabase>,
+    connector: Arc<dyn Connector>,
     client: Client,
     rests_until: Mutex<Instant>,
     warnings: Throttle,
 }
 
 impl TradeNumbers {
-    pub(super) fn new(database: Arc<ShopDatabase>, client: Client) -> Self {
-        Self { database, client, rests_until: Mutex::new(Instant::now()), warnings: Throttle::default() }
+    pub(super) fn new(connector: Arc<dyn Connector>, client: Client) -> Self {
+        Self { connector, client, rests_until: Mutex::new(Instant::now()), warnings: Throttle::default() }
     }
 
     /// Stores the trades of new orders. During a pause, they are left to the next check of all pending orders.
@@ -53,7 +53,7 @@ impl TradeNumbers {
     }
 
     async fn read_and_store(&self, ids: &[OrderId]) -> Result<(), StoreError> {
-        if ids.is_empty() || !self.database.has_trades() {
+        if ids.is_empty() || !self.connector.profile().has_trades {
             return Ok(());
         }
         let gateways = registered_gateways(&self.client).await?;
@@ -64,7 +64,7 @@ impl TradeNumbers {
         // The query also returns other orders, whose copy may belong to an earlier order with the same ID.
         let wanted: HashSet<&OrderId> = ids.iter().collect();
         let mut trades = Vec::new();
-        for (id, trade) in self.database.trades(ids).await.map_err(store_error)? {
+        for (id, trade) in self.connector.trades(ids).await.map_err(store_error)? {
             if wanted.contains(&id) && gateways.iter().any(|gateway| gateway.name == trade.gateway) {
                 trades.push((id, trade.gateway, trade.trade_no));
             }

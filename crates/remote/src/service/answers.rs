@@ -3,13 +3,14 @@
 
 use std::collections::HashMap;
 
+use connector::{NoVerdict, Outcome, Verdicts};
 use order::{Money, OrderId, OrderStatus, Prepay, is_currency};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use store::RemotePayment;
 
+use crate::backend::{LoadResult, ReportedOrder};
 use crate::service::contract::{LoadedItem, LoadedPayment, Revision, SettledItem};
-use crate::shop::{LoadResult, NoVerdict, Outcome, ReportedOrder, Verdicts};
 
 /// Values by which the service detects that an order has changed since it was loaded. They are kept as JSON in the
 /// order's `store::Revision`, and `close_item` in `requests.rs` sends them back unchanged.

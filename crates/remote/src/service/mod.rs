@@ -1,5 +1,5 @@
 //! Shop whose orders are in an HTTP service, which implements the contract `orders/1`. This file implements the trait
-//! `Shop` for the client `ShopService`.
+//! `OrderBackend` for the client `ShopService`.
 //!
 //! `requests` builds the items of a call, `shop_service` divides them into requests, `signed_client` sends each
 //! request, and `answers` reads the responses. `order_list` lists pending orders for the console, and `verify` tests a
@@ -20,6 +20,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use connector::Verdicts;
 use order::OrderId;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
@@ -32,7 +33,7 @@ use self::contract::{Described, ITEMS_MAX, OverdueItem};
 use self::requests::{Item, close_item, pay_item, text};
 pub use self::shop_service::{ShopService, ShopServiceSettings};
 pub use self::verify::verify;
-use crate::shop::{LoadResult, Settled, Shop, Verdicts};
+use crate::backend::{LoadResult, OrderBackend, Settled};
 
 /// Time within which all pending orders of a shop are due in practice.
 const ALL_DUE_WITHIN: Duration = Duration::from_hours(24 * 366);
@@ -89,7 +90,7 @@ impl ShopService {
 }
 
 #[async_trait]
-impl Shop for ShopService {
+impl OrderBackend for ShopService {
     async fn load(&self, ids: &[OrderId]) -> Result<(OffsetDateTime, Verdicts<LoadResult>), StoreError> {
         let items = ids.iter().map(|id| Item { id: id.clone(), json: Value::from(id.as_str()) }).collect();
         let (now, verdicts, fault) = self.in_parts("/orders/load", "ids", items, answers::loaded).await?;

@@ -10,7 +10,7 @@ use tokio::time::timeout;
 
 use super::contract::{ITEMS_MAX, OverdueItem};
 use super::{ALL_DUE_WITHIN, ShopService};
-use crate::shop::{LoadResult, Shop as _};
+use crate::backend::{LoadResult, OrderBackend as _};
 
 /// Maximum wait for the amounts. A list without them is better than none.
 const AMOUNTS_TIMEOUT: Duration = Duration::from_secs(2);

@@ -4,6 +4,7 @@
 
 use std::time::{Duration, Instant};
 
+use connector::{NoVerdict, Verdicts};
 use futures_util::future::BoxFuture;
 use order::OrderId;
 use secrecy::SecretString;
@@ -21,7 +22,6 @@ use crate::service::contract::{Answer, BODY_BYTES_MAX, CONTRACT, Described, Feat
 use crate::service::pause::Pause;
 use crate::service::requests::{Item, body, cut};
 use crate::service::signed_client::SignedClient;
-use crate::shop::{NoVerdict, Verdicts};
 
 /// Settings of the shop's service.
 #[derive(Clone)]

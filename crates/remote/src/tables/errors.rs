@@ -1,15 +1,15 @@
 //! Errors of the shop's database as errors of an order store.
 
-use mysql::{ShopError, ShopFault};
+use connector::{ConnectorError, ErrorKind};
 use store::StoreError;
 
-pub(crate) fn store_error(error: ShopError) -> StoreError {
+pub(crate) fn store_error(error: ConnectorError) -> StoreError {
     let text = error.to_string();
-    match error.fault {
-        ShopFault::Unreachable => StoreError::Unavailable(text),
-        ShopFault::Misconfigured => StoreError::Misconfigured(text),
-        ShopFault::Busy => StoreError::Busy(text),
-        ShopFault::Slow => StoreError::Slow(text),
-        ShopFault::Refused => StoreError::Refused(text),
+    match error.kind {
+        ErrorKind::Unreachable => StoreError::Unavailable(text),
+        ErrorKind::Misconfigured => StoreError::Misconfigured(text),
+        ErrorKind::Busy => StoreError::Busy(text),
+        ErrorKind::Slow => StoreError::Slow(text),
+        ErrorKind::Refused => StoreError::Refused(text),
     }
 }

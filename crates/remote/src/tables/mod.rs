@@ -1,5 +1,5 @@
-//! Shop whose orders are in its own MySQL or MariaDB. `ShopTables` adapts the crate `mysql`, which runs the SQL of the
-//! shop file, to the trait `Shop`.
+//! Backend for orders in the shop's database. It adds Overdue's own records to the results of a [`Connector`]: verified
+//! deadlines, and the gateways that can be queried.
 
 mod deadlines;
 mod errors;
@@ -9,8 +9,8 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use connector::{Connector, FoundOrders, OrderLookup, TableOrder, TablePart, Verdicts};
 use database::Client;
-use mysql::{CloseResult, FoundOrders, LoadedShopOrder, ShopDatabase, ShopOrder, TablePart};
 use order::{Deadline, OrderId, OrderStatus, Prepay};
 use store::{
     Actor, CloseRequest, OrderStore as _, OverduePage, PageRequest, Payment, PendingOrder, RemoteOrderTable,
@@ -21,12 +21,11 @@ use time::OffsetDateTime;
 pub(crate) use self::deadlines::{CheckedDeadlines, Deadlines, Source};
 pub(crate) use self::errors::store_error;
 use crate::ShopService;
-use crate::shop::{LoadResult, NoVerdict, Outcome, ReportedOrder, Settled, Shop, Verdicts};
+use crate::backend::{LoadResult, OrderBackend, ReportedOrder, Settled};
 
 /// Orders in tables of the shop, as its file describes them.
-pub struct ShopTables {
-    /// MySQL or MariaDB database of the shop.
-    database: Arc<ShopDatabase>,
+pub struct TableBackend {
+    connector: Arc<dyn Connector>,
     /// Overdue's own PostgreSQL, from which the registered gateways are read.
     client: Client,
     /// Overdue's copy of the shop's orders, in its own PostgreSQL.
@@ -36,12 +35,12 @@ pub struct ShopTables {
     payment_service: Option<Arc<ShopService>>,
 }
 
-impl ShopTables {
-    /// Returns the shop with this database. `client` connects to Overdue's own.
+impl TableBackend {
+    /// Returns the backend for this connector. `client` connects to Overdue's own database.
     #[must_use]
-    pub fn new(database: Arc<ShopDatabase>, client: Client) -> Self {
-        let deadlines = Deadlines::new(Arc::clone(&database), client.clone());
-        Self { database, deadlines, table: RemoteOrderTable::new(client.clone()), client, payment_service: None }
+    pub fn new(connector: Arc<dyn Connector>, client: Client) -> Self {
+        let deadlines = Deadlines::new(Arc::clone(&connector), client.clone());
+        Self { connector, deadlines, table: RemoteOrderTable::new(client.clone()), client, payment_service: None }
     }
 
     /// Sets the service that records payments which the shop has missed.
@@ -52,9 +51,9 @@ impl ShopTables {
 }
 
 #[async_trait]
-impl Shop for ShopTables {
+impl OrderBackend for TableBackend {
     async fn load(&self, ids: &[OrderId]) -> Result<(OffsetDateTime, Verdicts<LoadResult>), StoreError> {
-        let (now, mut orders) = self.database.load(ids).await.map_err(store_error)?;
+        let (now, mut orders) = self.connector.load(ids).await.map_err(store_error)?;
         self.deadlines.correct(&mut orders, now).await?;
         let gateways = registered_gateways(&self.client).await?;
         let gateways: HashSet<String> = gateways.into_iter().map(|gateway| gateway.name).collect();
@@ -63,7 +62,7 @@ impl Shop for ShopTables {
         let mut verdicts: Verdicts<LoadResult> = ids.iter().map(|id| (id.clone(), Ok(LoadResult::Unknown))).collect();
         verdicts.extend(orders.drain().map(|(id, order)| {
             let result = match order {
-                LoadedShopOrder::Order(order) => match self.missing_gateway(&order, &gateways) {
+                OrderLookup::Order(order) => match self.missing_gateway(&order, &gateways) {
                     Some(gateway) if order.status == OrderStatus::Pending && order.deadline.is_past(now) => {
                         LoadResult::Locked(format!(
                             "its trade at {gateway} cannot be queried: configure this gateway, \
@@ -72,8 +71,8 @@ impl Shop for ShopTables {
                     }
                     _ => LoadResult::Order(reported(order, &gateways)),
                 },
-                LoadedShopOrder::Unusable(mistake) => LoadResult::Unusable(mistake),
-                LoadedShopOrder::Blocked(why) => LoadResult::Locked(why),
+                OrderLookup::Unusable(mistake) => LoadResult::Unusable(mistake),
+                OrderLookup::Blocked(why) => LoadResult::Locked(why),
             };
             (id, Ok(result))
         }));
@@ -85,15 +84,7 @@ impl Shop for ShopTables {
         let revision = |closing: &CloseRequest| closing.revision.as_ref().map(|revision| revision.0.clone());
         let orders: Vec<(OrderId, String)> =
             closings.iter().map(|closing| (closing.id.clone(), revision(closing).unwrap_or_default())).collect();
-        let (now, results) = self.database.close(&orders).await.map_err(store_error)?;
-        let verdict = |result| match result {
-            CloseResult::Closed => Ok(Outcome::Done(Some(now))),
-            CloseResult::Changed => Ok(Outcome::Changed),
-            CloseResult::Refused(why) => Ok(Outcome::Refused(why)),
-            CloseResult::Locked(why) => Ok(Outcome::Locked(why)),
-            CloseResult::Unknown => Err(NoVerdict::Unanswered),
-        };
-        let verdicts = results.into_iter().map(|(id, result)| (id, verdict(result))).collect();
+        let (now, verdicts) = self.connector.close(&orders).await.map_err(store_error)?;
         Ok(Settled { now, verdicts, partial_failure: None })
     }
 
@@ -102,7 +93,7 @@ impl Shop for ShopTables {
     }
 
     fn records_payments(&self) -> bool {
-        self.payment_service.is_some() || self.database.records_payments()
+        self.payment_service.is_some() || self.connector.profile().records_payments
     }
 
     fn remembers_closes(&self) -> bool {
@@ -110,7 +101,7 @@ impl Shop for ShopTables {
     }
 
     fn can_begin_payments_late(&self) -> bool {
-        self.database.has_trades()
+        self.connector.profile().has_trades
     }
 
     fn with_groups(&self, closings: &[CloseRequest]) -> Vec<CloseRequest> {
@@ -118,7 +109,7 @@ impl Shop for ShopTables {
         let mut ids: HashSet<OrderId> = closings.iter().map(|closing| closing.id.clone()).collect();
         for closing in closings {
             let revision = closing.revision.as_ref().map_or("", |revision| &revision.0);
-            for id in ShopDatabase::group(revision) {
+            for id in self.connector.group(revision) {
                 if ids.insert(id.clone()) {
                     all.push(CloseRequest { id, ..closing.clone() });
                 }
@@ -135,7 +126,7 @@ impl Shop for ShopTables {
     async fn pending(&self) -> Result<Option<Vec<PendingOrder>>, StoreError> {
         let (mut orders, mut previous) = (Vec::new(), None::<TablePart>);
         while previous.as_ref().is_none_or(|part| !part.is_last()) {
-            let part = self.database.waiting_after(previous.as_ref()).await.map_err(store_error)?;
+            let part = self.connector.waiting_after(previous.as_ref()).await.map_err(store_error)?;
             orders.extend(pending_orders(&part.orders, &self.deadlines.preview(&part.orders).await?));
             previous = Some(part);
         }
@@ -143,22 +134,22 @@ impl Shop for ShopTables {
     }
 
     async fn ready(&self) -> Result<OffsetDateTime, StoreError> {
-        self.database.ready().await.map_err(store_error)
+        self.connector.ready().await.map_err(store_error)
     }
 }
 
-impl ShopTables {
+impl TableBackend {
     /// Returns the gateway of a trade that may be paid, but that Overdue cannot query because the gateway is not
     /// registered. Gateways that the shop file lists in `unqueried_gateways` do not count.
-    fn missing_gateway(&self, order: &ShopOrder, gateways: &HashSet<String>) -> Option<String> {
-        let unqueried = self.database.unqueried_gateways();
+    fn missing_gateway(&self, order: &TableOrder, gateways: &HashSet<String>) -> Option<String> {
+        let unqueried = &self.connector.profile().unqueried_gateways;
         let mut names = order.trades.iter().map(|trade| &trade.gateway);
         names.find(|name| !gateways.contains(*name) && !unqueried.contains(name)).cloned()
     }
 }
 
 /// Returns the order with those trades whose gateways are queried. Without such a trade, the status alone decides.
-fn reported(order: ShopOrder, gateways: &HashSet<String>) -> ReportedOrder {
+fn reported(order: TableOrder, gateways: &HashSet<String>) -> ReportedOrder {
     let payment =
         |gateway: String, trade_no| RemotePayment { gateway, trade_no, prepay: Prepay::Attempted, begun_at: None };
     let known = order.trades.into_iter().filter(|trade| gateways.contains(&trade.gateway));

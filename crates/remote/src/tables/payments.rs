@@ -10,33 +10,33 @@
 
 use std::collections::{HashMap, HashSet};
 
-use mysql::{LoadedShopOrder, ShopPayment, ShopTrade};
+use connector::{MissedPayment, NoVerdict, OrderLookup, Outcome, Trade};
 use order::{OrderId, OrderStatus};
 use store::{Actor, Payment, ShopRecord, ShopView, StoreError};
 
-use super::{ShopTables, store_error};
+use super::{TableBackend, store_error};
 use crate::ShopService;
-use crate::shop::{NoVerdict, Outcome, Settled, Shop as _};
+use crate::backend::{OrderBackend as _, Settled};
 
-type Orders = HashMap<OrderId, LoadedShopOrder>;
+type Orders = HashMap<OrderId, OrderLookup>;
 
-impl ShopTables {
+impl TableBackend {
     /// Returns the shop's view of each payment. If an order is still pending, Overdue first tries to record its payment
     /// at the shop.
     pub(super) async fn observe_payments(&self, payments: &[Payment], by: &Actor) -> Result<Settled, StoreError> {
         let ids: Vec<OrderId> = payments.iter().map(|payment| payment.id.clone()).collect();
-        let (mut now, mut orders) = self.database.load(&ids).await.map_err(store_error)?;
+        let (mut now, mut orders) = self.connector.load(&ids).await.map_err(store_error)?;
 
         let is_missed = |payment: &&Payment| has_status(&orders, &payment.id, OrderStatus::Pending);
         let missed: Vec<&Payment> = payments.iter().filter(is_missed).collect();
         let mut attempts = HashMap::new();
         if !missed.is_empty() {
             attempts = self.record_missed(&missed, by).await?;
-            (now, orders) = self.database.load(&ids).await.map_err(store_error)?;
+            (now, orders) = self.connector.load(&ids).await.map_err(store_error)?;
         }
 
         let paid: Vec<OrderId> = ids.into_iter().filter(|id| has_status(&orders, id, OrderStatus::Paid)).collect();
-        let paid_with = self.database.paid_with(&paid).await.map_err(store_error)?;
+        let paid_with = self.connector.paid_with(&paid).await.map_err(store_error)?;
 
         let mut verdicts = HashMap::new();
         for payment @ Payment { id, .. } in payments {
@@ -50,14 +50,14 @@ impl ShopTables {
     fn observe(
         &self,
         payment: &Payment,
-        order: Option<&LoadedShopOrder>,
+        order: Option<&OrderLookup>,
         attempt: Option<ShopRecord>,
         paid_with: Option<&String>,
     ) -> Outcome {
         let order = match order {
-            Some(LoadedShopOrder::Order(order)) => order,
-            Some(LoadedShopOrder::Blocked(why)) => return Outcome::Locked(why.clone()),
-            Some(LoadedShopOrder::Unusable(mistake)) => return Outcome::Refused(mistake.clone()),
+            Some(OrderLookup::Order(order)) => order,
+            Some(OrderLookup::Blocked(why)) => return Outcome::Locked(why.clone()),
+            Some(OrderLookup::Unusable(mistake)) => return Outcome::Refused(mistake.clone()),
             None => return Outcome::Unknown,
         };
 
@@ -67,9 +67,12 @@ impl ShopTables {
             }
             (OrderStatus::Pending, Some(obstacle)) => obstacle,
             (OrderStatus::Paid, Some(ShopRecord::Accepted)) => ShopRecord::Accepted,
-            (OrderStatus::Paid, _) => {
-                identify(paid_with.map(String::as_str), payment, &order.trades, self.database.unqueried_gateways())
-            }
+            (OrderStatus::Paid, _) => identify(
+                paid_with.map(String::as_str),
+                payment,
+                &order.trades,
+                &self.connector.profile().unqueried_gateways,
+            ),
             _ => ShopRecord::Unknown,
         };
         Outcome::Observed(ShopView { status: order.status, record })
@@ -85,7 +88,7 @@ impl ShopTables {
         if let Some(service) = &self.payment_service {
             return Ok(record_by_service(service, payments, by).await);
         }
-        if self.database.records_payments() {
+        if self.connector.profile().records_payments {
             return Ok(self.record_by_statements(payments).await);
         }
 
@@ -96,15 +99,15 @@ impl ShopTables {
     async fn record_by_statements(&self, payments: &[&Payment]) -> HashMap<OrderId, ShopRecord> {
         let mut results = HashMap::new();
         for Payment { id, gateway, trade_no, receipt, .. } in payments {
-            let payment = ShopPayment {
+            let payment = MissedPayment {
                 id: id.clone(),
-                trade: ShopTrade { gateway: gateway.clone(), trade_no: trade_no.clone() },
+                trade: Trade { gateway: gateway.clone(), trade_no: trade_no.clone() },
                 transaction_id: receipt.transaction_id.clone(),
                 paid_at: receipt.paid_at,
                 amount_minor: receipt.amount.minor,
             };
 
-            let result = match self.database.record_payment(&payment).await {
+            let result = match self.connector.record_payment(&payment).await {
                 Ok(paid) if paid.contains(id) => ShopRecord::Accepted,
                 Ok(_) => continue,
                 Err(error) => ShopRecord::Failed(format!("it cannot be recorded: {error}")),
@@ -117,7 +120,7 @@ impl ShopTables {
 
 /// Returns the payment of a paid order, given its value of `paid_with`. Without a value, a trade that is not queried
 /// may have paid the order.
-fn identify(paid_with: Option<&str>, payment: &Payment, trades: &[ShopTrade], unqueried: &[String]) -> ShopRecord {
+fn identify(paid_with: Option<&str>, payment: &Payment, trades: &[Trade], unqueried: &[String]) -> ShopRecord {
     let internal = trades.iter().filter(|trade| trade.gateway != payment.gateway && unqueried.contains(&trade.gateway));
     let mut internal = internal.map(|trade| &trade.trade_no).filter(|number| **number != payment.trade_no);
 
@@ -147,7 +150,7 @@ async fn record_by_service(service: &ShopService, payments: &[&Payment], by: &Ac
 }
 
 fn has_status(orders: &Orders, id: &OrderId, status: OrderStatus) -> bool {
-    matches!(orders.get(id), Some(LoadedShopOrder::Order(order)) if order.status == status)
+    matches!(orders.get(id), Some(OrderLookup::Order(order)) if order.status == status)
 }
 
 #[cfg(test)]
@@ -174,7 +177,7 @@ mod tests {
             (None, ("wallet", "A"), Unknown),
             (None, ("alipay", "B"), Unknown),
         ] {
-            let other = [ShopTrade { gateway: gateway.into(), trade_no: trade_no.into() }];
+            let other = [Trade { gateway: gateway.into(), trade_no: trade_no.into() }];
             assert_eq!(identify(paid_with, &payment, &other, &["wallet".into()]), expected, "{paid_with:?} {other:?}");
         }
     }

@@ -9,12 +9,12 @@ mod page;
 mod payment;
 mod received_payment;
 mod reply;
-mod shop_view;
 
 use std::collections::HashSet;
 use std::time::Duration;
 
 use async_trait::async_trait;
+pub use connector::{ShopRecord, ShopView};
 use database::ServerTime;
 use order::OrderId;
 use trace::TraceParent;
@@ -27,7 +27,6 @@ pub use self::page::{OverduePage, PageCursor, PageRequest};
 pub use self::payment::{Payment, PaymentOutcome, TradeFinding, TradeNote};
 pub use self::received_payment::{Mismatch, ReceivedPayment, UnmatchedPayment};
 pub use self::reply::{ItemReply, Reply, StoreResult};
-pub use self::shop_view::{ShopRecord, ShopView};
 use crate::StoreError;
 
 /// Interface through which orders are loaded and settled: PostgreSQL tables, or the shop's service. The worker's

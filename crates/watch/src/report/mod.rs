@@ -8,8 +8,8 @@ mod stock_sample;
 
 use std::time::Duration;
 
+use connector::Connector;
 use finding::Finding;
-use mysql::ShopDatabase;
 use store::{Mode, StoreError, WatchPeriod};
 use time::OffsetDateTime;
 
@@ -24,7 +24,7 @@ pub struct ReportRequest<'a> {
     /// Access to the orders.
     pub reader: &'a OrderReader,
     /// Database of the shop, if it has the orders.
-    pub tables: Option<&'a ShopDatabase>,
+    pub tables: Option<&'a dyn Connector>,
     /// Length of the period whose orders are compared, counted back from now or from the end of the watch. `None` means
     /// the whole watch.
     pub within: Option<Duration>,
@@ -40,7 +40,7 @@ pub async fn report(period: WatchPeriod, request: ReportRequest<'_>) -> Result<R
     // A period that reaches back beyond 1970 stands for the whole watch, so that the subtraction cannot overflow.
     let since = within.filter(|within| *within < end - OffsetDateTime::UNIX_EPOCH).map(|within| end - within);
     let comparison = store::compare(reader.client(), since, orders_max).await?;
-    let own_timeout = tables.and_then(ShopDatabase::own_timeout).map(str::to_owned);
+    let own_timeout = tables.and_then(|tables| tables.profile().own_timeout.clone());
     let mut report =
         Report { period, since, pending: None, comparison, stock: None, obstacles: Vec::new(), own_timeout };
     if report.period.mode() == Mode::Closing {

@@ -1,8 +1,8 @@
 //! Part of the watch's report that shows for a few orders how a close would change the stock, without changing it.
 
+use connector::{Connector, RowChange, RowChangeKind};
 use database::Client;
 use finding::Finding;
-use mysql::{RowChange, RowChangeKind, ShopDatabase};
 use serde::Serialize;
 use store::{SampledItem, StoreError};
 
@@ -41,7 +41,7 @@ const ORDERS_MAX: u32 = 5;
 /// Returns the sample, and the faults that it has shown. `tables` is the shop's MySQL, if that has the orders.
 pub(super) async fn take(
     reader: &OrderReader,
-    tables: Option<&ShopDatabase>,
+    tables: Option<&dyn Connector>,
     has_pending: bool,
 ) -> (StockSample, Vec<Finding>) {
     let taken = match tables {
@@ -86,7 +86,7 @@ async fn of_postgres(client: &Client, has_pending: bool) -> Result<(StockSample,
 }
 
 /// Closes some orders as `overdue shop check` does, in transactions that are rolled back.
-async fn of_shop_tables(client: &Client, tables: &ShopDatabase) -> Result<(StockSample, Vec<Finding>), String> {
+async fn of_shop_tables(client: &Client, tables: &dyn Connector) -> Result<(StockSample, Vec<Finding>), String> {
     let gateways = store::registered_gateways(client).await.map_err(|error| error.to_string())?;
     let gateways: Vec<String> = gateways.into_iter().map(|gateway| gateway.name).collect();
     let report = tables.check(&[], &gateways).await.map_err(|error| error.to_string())?;

@@ -6,16 +6,16 @@ mod tls_settings;
 use std::net::IpAddr;
 
 use secrecy::{ExposeSecret, SecretString};
+use shop_file::TimeZone;
 use sqlx::mysql::MySqlConnectOptions;
 use url::Url;
 
 use self::parameters::{ENCODING, Parameters, decode};
 pub(super) use self::tls_settings::{TlsMode, TlsSettings};
-use crate::time_zone::TimeZone;
 
 /// Address and login of the shop's database: `mysql://user:password@host:3306/database`.
 #[derive(Debug, Clone)]
-pub struct ShopUrl {
+pub struct MySqlUrl {
     pub(super) options: MySqlConnectOptions,
     /// User, password and database, without address and TLS.
     pub(super) login: MySqlConnectOptions,
@@ -28,7 +28,7 @@ pub struct ShopUrl {
     pub(crate) time_zone: Option<TimeZone>,
 }
 
-impl ShopUrl {
+impl MySqlUrl {
     /// Reads a URL; `docs/mysql.md` lists its forms and parameters. The error does not contain the password.
     pub fn parse(url: &SecretString) -> Result<Self, String> {
         let text = url.expose_secret().trim();

@@ -1,9 +1,8 @@
 //! Query parameters of a URL. Names are compared without case, `-` and `_`, because drivers spell them differently.
 
 use percent_encoding::percent_decode_str;
+use shop_file::TimeZone;
 use url::Url;
-
-use crate::time_zone::TimeZone;
 
 /// Advice for URLs that cannot be read, most often because of their password.
 pub(super) const ENCODING: &str = "in a password, write @ as %40, : as %3A, / as %2F, # as %23, & as %26 and % as %25";

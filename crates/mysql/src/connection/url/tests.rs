@@ -2,8 +2,8 @@ use sqlx::mysql::MySqlSslMode;
 
 use super::*;
 
-fn parsed(url: &str) -> Result<ShopUrl, String> {
-    ShopUrl::parse(&url.into())
+fn parsed(url: &str) -> Result<MySqlUrl, String> {
+    MySqlUrl::parse(&url.into())
 }
 
 #[test]

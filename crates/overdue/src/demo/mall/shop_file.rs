@@ -21,7 +21,7 @@ pub(super) fn text() -> String {
 mod tests {
     use std::time::Duration;
 
-    use mysql::ShopFile;
+    use shop_file::ShopFile;
 
     use super::*;
     use crate::demo::customer_mix::timeouts;

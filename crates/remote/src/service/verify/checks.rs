@@ -22,7 +22,7 @@ use super::probes::{AMOUNT_MINOR, CURRENCY, Probe, Probes, close, keyed, one, pa
 use super::together::{
     batch, close_and_pay_at_once, closes_at_once, cut_off, duplicate, note, one_bad, overdue, same_close_at_once,
 };
-use crate::shop::LoadResult;
+use crate::backend::LoadResult;
 
 /// A check: its name, the feature that the service must offer for it (empty for none), the future that runs it, and the
 /// rule that it tests.

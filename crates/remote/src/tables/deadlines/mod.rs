@@ -7,9 +7,9 @@ mod rules;
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use connector::{Connector, FoundOrders, OrderLookup, OrderTimes};
 use database::Client;
 use futures_util::FutureExt as _;
-use mysql::{FoundOrders, LoadedShopOrder, OrderTimes, ShopDatabase};
 use order::{Deadline, OrderId, OrderStatus};
 use store::{ShopClock, SightingContext, Sightings, StoreError};
 use time::{Duration, OffsetDateTime};
@@ -25,7 +25,7 @@ const SKEW_MAX: Duration = Duration::minutes(5);
 
 /// `Deadlines` replaces the deadlines that rows claim by safe ones, and records the evidence for them.
 pub(crate) struct Deadlines {
-    database: Arc<ShopDatabase>,
+    connector: Arc<dyn Connector>,
     pub(crate) sightings: Sightings,
     warnings: Throttle,
 }
@@ -50,8 +50,8 @@ struct Claim<'a> {
 }
 
 impl Deadlines {
-    pub(crate) fn new(database: Arc<ShopDatabase>, client: Client) -> Self {
-        Self { database, sightings: Sightings::new(client), warnings: Throttle::default() }
+    pub(crate) fn new(connector: Arc<dyn Connector>, client: Client) -> Self {
+        Self { connector, sightings: Sightings::new(client), warnings: Throttle::default() }
     }
 
     /// Returns the deadlines of orders that the search has found.
@@ -68,12 +68,12 @@ impl Deadlines {
     /// Corrects the deadlines of loaded orders. Waiting orders that close together get the latest one among them.
     pub(crate) async fn correct(
         &self,
-        orders: &mut HashMap<OrderId, LoadedShopOrder>,
+        orders: &mut HashMap<OrderId, OrderLookup>,
         now: OffsetDateTime,
     ) -> Result<(), StoreError> {
         let usable = orders.iter_mut().filter_map(|(id, loaded)| match loaded {
-            LoadedShopOrder::Order(order) => Some((id, order)),
-            LoadedShopOrder::Unusable(_) | LoadedShopOrder::Blocked(_) => None,
+            OrderLookup::Order(order) => Some((id, order)),
+            OrderLookup::Unusable(_) | OrderLookup::Blocked(_) => None,
         });
         let orders: Vec<_> = usable.collect();
         let claims = orders.iter().map(|(id, order)| Claim {
@@ -101,9 +101,9 @@ impl Deadlines {
     /// Fails if the newest orders are from the future. The first search must not begin then, because old orders would
     /// count as new. `lag` is that of the newest order.
     pub(crate) async fn reject_future_orders(&self, lag: Duration) -> Result<(), StoreError> {
-        let zone = self.database.zone_for_lag(lag, Duration::HOUR).await.map_err(store_error)?;
+        let zone = self.connector.zone_for_lag(lag, Duration::HOUR).await.map_err(store_error)?;
         let clock = ShopClock::off_by(lag, zone);
-        self.sightings.record_clock(&clock, &self.database.clock_settings()).await?;
+        self.sightings.record_clock(&clock, &self.connector.profile().clock_settings).await?;
 
         clock.finding().map_or(Ok(()), |finding| {
             Err(StoreError::Misconfigured(format!("{} {}: {}", finding.object, finding.problem, finding.advice)))
@@ -122,7 +122,7 @@ impl Deadlines {
         }
 
         // The context is read first, so that every row from before its `seen_until` has a sighting.
-        let mut context = self.sightings.context(&self.database.clock_settings()).await?;
+        let mut context = self.sightings.context(&self.connector.profile().clock_settings).await?;
         let ids: Vec<&OrderId> = claims.iter().map(|claim| claim.id).collect();
         let stored = self.sightings.of(&ids, now).await?;
 
@@ -141,7 +141,7 @@ impl Deadlines {
         self.record(&changed, &mut context).await?;
 
         let checked = all.into_iter().map(|(id, evidence, lacks_sighting)| {
-            let checked = match lacks_sighting || self.database.backdates() {
+            let checked = match lacks_sighting || self.connector.profile().backdates {
                 true => CheckedDeadline { deadline: evidence.claimed_deadline(), is_backdated: false },
                 false => {
                     CheckedDeadline { deadline: evidence.deadline(&context), is_backdated: evidence.is_backdated() }
@@ -158,7 +158,7 @@ impl Deadlines {
             return Ok(());
         }
 
-        let is_intended = |evidence: &Evidence| self.database.backdates() && evidence.is_backdated();
+        let is_intended = |evidence: &Evidence| self.connector.profile().backdates && evidence.is_backdated();
         let new = rows.iter().filter(|(_, evidence)| evidence.is_new && !is_intended(evidence));
         self.measure(new.filter_map(|(_, evidence)| evidence.sample()).collect(), &mut context.clock).await?;
 
@@ -199,10 +199,10 @@ impl Deadlines {
 
         clock.fitting_zone = match clock.offset() {
             // The future is boxed, because every load would otherwise contain this rare query.
-            Some(lag) => self.database.zone_for_lag(lag, PRECISION).boxed().await.map_err(store_error)?,
+            Some(lag) => self.connector.zone_for_lag(lag, PRECISION).boxed().await.map_err(store_error)?,
             None => None,
         };
-        self.sightings.record_clock(clock, &self.database.clock_settings()).await
+        self.sightings.record_clock(clock, &self.connector.profile().clock_settings).await
     }
 }
 

@@ -1,7 +1,7 @@
 //! Decides when an order's time to pay starts: at the time that its row claims, or when Overdue first saw it. The
 //! result is never earlier than the claim. `docs/mysql.md` has the same rules as a table.
 
-use mysql::OrderTimes;
+use connector::OrderTimes;
 use order::Deadline;
 use store::{Sighting, SightingContext};
 use time::{Duration, OffsetDateTime};

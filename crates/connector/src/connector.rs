@@ -1,0 +1,88 @@
+//! The connector trait, and the settings that its callers need.
+
+use std::collections::HashMap;
+
+use async_trait::async_trait;
+use finding::Finding;
+use order::OrderId;
+use time::{Duration, OffsetDateTime};
+
+use crate::error::ConnectorError;
+use crate::orders::{MissedPayment, OrderLookup, Trade};
+use crate::outcome::{Outcome, Verdicts};
+use crate::report::Report;
+use crate::search::{FoundOrders, OrderFeed, TablePart};
+
+/// Access to the orders in a shop's database. Every returned time is from the clock of that database.
+#[async_trait]
+pub trait Connector: Send + Sync + 'static {
+    /// Returns the settings, without connecting.
+    fn profile(&self) -> &Profile;
+
+    /// Checks that the database accepts changes and has the table of orders.
+    async fn ready(&self) -> Result<OffsetDateTime, ConnectorError>;
+
+    /// Loads these orders and those that share a trade with them. Orders that do not exist are left out.
+    async fn load(&self, ids: &[OrderId]) -> Result<(OffsetDateTime, HashMap<OrderId, OrderLookup>), ConnectorError>;
+
+    /// Returns the trades of these orders, and of the orders that share them.
+    async fn trades(&self, ids: &[OrderId]) -> Result<Vec<(OrderId, Trade)>, ConnectorError>;
+
+    /// Returns the trade number or transaction ID that the shop has recorded, for each order that has one.
+    async fn paid_with(&self, ids: &[OrderId]) -> Result<HashMap<OrderId, String>, ConnectorError>;
+
+    /// Returns the orders that must close together with an order of this revision, including itself.
+    fn group(&self, revision: &str) -> Vec<OrderId>;
+
+    /// Closes the orders that still have the given revision, with the same result as closing them one after another.
+    /// All orders of a group must be given. An error means that none was closed.
+    async fn close(&self, orders: &[(OrderId, String)]) -> Result<(OffsetDateTime, Verdicts<Outcome>), ConnectorError>;
+
+    /// Records a payment for the waiting orders of its trade, and returns them. After an error, the result is unknown.
+    async fn record_payment(&self, payment: &MissedPayment) -> Result<Vec<OrderId>, ConnectorError>;
+
+    /// Opens a feed of new orders at an [`OrderFeed::position`], or else at the end of the table.
+    async fn new_orders(&self, position: Option<&str>) -> Result<Box<dyn OrderFeed>, ConnectorError>;
+
+    /// Returns the waiting orders in the part of the table after `previous`, or in the first part.
+    async fn waiting_after(&self, previous: Option<&TablePart>) -> Result<TablePart, ConnectorError>;
+
+    /// Returns those of these orders that still wait.
+    async fn still_waiting(&self, ids: &[OrderId]) -> Result<FoundOrders, ConnectorError>;
+
+    /// Returns the negative age of the newest order, if all recent orders are dated in the future.
+    async fn lag_of_future_orders(&self) -> Result<Option<Duration>, ConnectorError>;
+
+    /// Returns the time zone that removes this lag, which was measured on an order up to `age_max` old.
+    async fn zone_for_lag(&self, lag: Duration, age_max: Duration) -> Result<Option<String>, ConnectorError>;
+
+    /// Reports missing tables, columns and privileges, without locking or changing rows.
+    async fn examine(&self) -> Result<Vec<Finding>, ConnectorError>;
+
+    /// Tests the setup by closing these orders, or else some waiting ones, and rolling back. `gateways` names the
+    /// gateways that the caller can query.
+    async fn check(&self, ids: &[OrderId], gateways: &[String]) -> Result<Report, ConnectorError>;
+}
+
+/// Settings of a connector.
+#[derive(Debug, Clone)]
+pub struct Profile {
+    /// Host, port and database, for messages.
+    pub address: String,
+    /// Table of orders with its database, such as `mall.oms_order`. Deployments store this value.
+    pub table: String,
+    /// Advice on turning off the shop's own timeout.
+    pub own_timeout: Option<String>,
+    /// True if orders can have trades at gateways.
+    pub has_trades: bool,
+    /// Gateways whose payments only the shop's tables decide.
+    pub unqueried_gateways: Vec<String>,
+    /// True if [`Connector::record_payment`] is configured.
+    pub records_payments: bool,
+    /// URL of a service that records missed payments instead.
+    pub payment_service: Option<String>,
+    /// True if the shop backdates orders on purpose.
+    pub backdates: bool,
+    /// Fingerprint of the settings that determine an order's time of creation. Deployments store this value.
+    pub clock_settings: String,
+}

@@ -1,0 +1,67 @@
+//! Orders, trades and payments, as a connector exchanges them.
+
+use order::{Deadline, Money, OrderId, OrderStatus};
+use time::OffsetDateTime;
+
+/// Order as the shop's tables have it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TableOrder {
+    /// Status of the order. An order that has ended without a payment is closed, whoever ended it.
+    pub status: OrderStatus,
+    /// Payment deadline. Waiting orders with a common trade have the latest one among them.
+    pub deadline: Deadline,
+    /// Times of this order alone.
+    pub times: OrderTimes,
+    /// Amount to be paid.
+    pub amount: Money,
+    /// Trades at payment gateways.
+    pub trades: Vec<Trade>,
+    /// Text that changes with everything that matters for a close. Orders with the same trades share it.
+    pub revision: String,
+}
+
+/// Times that the row of an order claims.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct OrderTimes {
+    /// Time of creation.
+    pub created_at: OffsetDateTime,
+    /// Second occurrence of the same local time, if clocks were put back after `created_at`.
+    pub repeated_at: Option<OffsetDateTime>,
+    /// Payment deadline, counted from `created_at`.
+    pub deadline: Deadline,
+}
+
+/// Trade at a payment gateway, by which a customer may pay an order.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
+pub struct Trade {
+    /// Name of the gateway.
+    pub gateway: String,
+    /// Number that the shop has given the gateway.
+    pub trade_no: String,
+}
+
+/// Result of loading an order.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum OrderLookup {
+    /// The order exists.
+    Order(TableOrder),
+    /// The row of the order has a mistake, which the text describes.
+    Unusable(String),
+    /// The order cannot be closed now, for the reason in the text.
+    Blocked(String),
+}
+
+/// Payment that a gateway has received.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct MissedPayment {
+    /// Order that was paid.
+    pub id: OrderId,
+    /// Trade that was paid. All waiting orders of the trade are paid by it.
+    pub trade: Trade,
+    /// Gateway's own number of the payment.
+    pub transaction_id: String,
+    /// Time of the payment. `None` stands for the present.
+    pub paid_at: Option<OffsetDateTime>,
+    /// Amount in the smallest unit of the currency.
+    pub amount_minor: i64,
+}

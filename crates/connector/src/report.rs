@@ -1,0 +1,126 @@
+//! Result of `overdue shop check`.
+
+use std::fmt::Display;
+
+use finding::Finding;
+use order::OrderId;
+use time::OffsetDateTime;
+
+use crate::orders::TableOrder;
+
+/// Result of testing a shop file against its database, as `overdue shop check` prints it.
+#[derive(Debug, Clone, Default)]
+pub struct Report {
+    /// Version of the server.
+    pub server: String,
+    /// Time of the database.
+    pub now: Option<OffsetDateTime>,
+    /// Mistakes that keep orders from being closed, and facts that are worth knowing. A problem begins with
+    /// file and line, if a line is concerned.
+    pub findings: Vec<(Severity, Finding)>,
+    /// Orders that were closed in transactions that were rolled back.
+    pub trials: Vec<Trial>,
+    /// Statements of the close, by line.
+    pub plan: Vec<PlannedStatement>,
+    /// True if the server could not undo all changes of a trial.
+    pub has_incomplete_rollback: bool,
+    /// Path of the file.
+    file: String,
+    /// Description of the database, which every finding names as its object.
+    database: String,
+}
+
+/// Severity of a finding.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Severity {
+    /// Orders cannot be closed correctly until the file or the database is corrected.
+    Fault,
+    /// The finding is only worth knowing.
+    Note,
+}
+
+/// Orders that were closed, or recorded as paid, in a transaction that was rolled back.
+#[derive(Debug, Clone)]
+pub struct Trial {
+    /// IDs of the orders. There are several if they share a trade, because such orders close together.
+    pub ids: Vec<OrderId>,
+    /// Order as it was loaded.
+    pub order: TableOrder,
+    /// True if a payment was recorded.
+    pub is_payment: bool,
+    /// Rows that were changed.
+    pub changes: Vec<RowChange>,
+}
+
+/// Row that a close has changed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RowChange {
+    /// Name of the table.
+    pub table: String,
+    /// Values of the primary key. Empty if the rows cannot be shown; `columns` then has only a summary.
+    pub key: String,
+    /// Kind of the change.
+    pub kind: RowChangeKind,
+    /// Columns that differ, with their values before and after. `None` is null, or the value of a row that does not
+    /// exist.
+    pub columns: Vec<(String, Option<String>, Option<String>)>,
+}
+
+/// Kind of a change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RowChangeKind {
+    /// The row was there before and after.
+    Changed,
+    /// The row is new.
+    Added,
+    /// The row is gone.
+    Deleted,
+}
+
+/// Way in which a statement of the file runs when several orders close together.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PlannedStatement {
+    /// Line in the file.
+    pub line: usize,
+    /// Key in the file, such as `rows`.
+    pub key: &'static str,
+    /// Reason why the statement runs order by order. `None` if it is batched.
+    pub unbatched_because: Option<String>,
+}
+
+impl Report {
+    /// Returns an empty report about this file and database.
+    #[must_use]
+    pub fn new(file: &str, address: &str) -> Self {
+        Self { file: file.to_owned(), database: format!("the shop's database at {address}"), ..Self::default() }
+    }
+
+    /// Returns the findings because of which the file cannot be used as it is.
+    pub fn faults(&self) -> impl Iterator<Item = &Finding> {
+        self.findings.iter().filter(|(severity, _)| *severity == Severity::Fault).map(|(_, finding)| finding)
+    }
+
+    /// Returns true if the file cannot be used as it is.
+    #[must_use]
+    pub fn has_faults(&self) -> bool {
+        self.faults().next().is_some()
+    }
+
+    /// Adds a mistake on this line. The same mistake is added once.
+    pub fn fault(&mut self, line: Option<usize>, problem: impl Display, advice: impl Into<String>) {
+        self.add(Severity::Fault, line, problem, advice.into());
+    }
+
+    /// Adds a remark that does not fail the check.
+    pub fn note(&mut self, line: Option<usize>, problem: impl Display, advice: impl Into<String>) {
+        self.add(Severity::Note, line, problem, advice.into());
+    }
+
+    fn add(&mut self, severity: Severity, line: Option<usize>, problem: impl Display, advice: String) {
+        let place = line.map(|line| format!("{}, line {line}: ", self.file)).unwrap_or_default();
+        let finding = (severity, Finding::new(&self.database, format!("{place}{problem}"), advice));
+        if !self.findings.contains(&finding) {
+            self.findings.push(finding);
+        }
+    }
+}

@@ -1,0 +1,85 @@
+//! Reads the definition of a table.
+
+use std::collections::BTreeMap;
+
+use connector::ErrorKind;
+use shop_file::{Column, Index, KeyType, Row, Table, TableName, Value};
+use sql_connector::SqlError;
+use sqlx::mysql::MySqlConnection;
+
+use super::triggers::triggers;
+use crate::setup::Server;
+use crate::wire::run_text;
+
+const INTEGERS: [&str; 5] = ["tinyint", "smallint", "mediumint", "int", "bigint"];
+
+pub(crate) async fn table(
+    name: &TableName,
+    server: &Server,
+    connection: &mut MySqlConnection,
+) -> Result<Table, SqlError> {
+    let quoted = name.quoted();
+    let columns = run_text(&format!("show full columns from {quoted}"), connection).await?;
+    let index_parts = optional(run_text(&format!("show index from {quoted}"), connection).await)?;
+
+    // Unlike `information_schema`, this shows foreign keys to users who may only read the table. It is denied for
+    // views without SHOW VIEW, and with privileges on single columns only.
+    let created = optional(run_text(&format!("show create table {quoted}"), connection).await)?;
+    let definition = created.first().map(|row| text(row, "create table")).unwrap_or_default();
+    let cascades = |event| ["CASCADE", "SET"].iter().any(|rule| definition.contains(&format!(" ON {event} {rule}")));
+
+    Ok(Table {
+        may_be_view: definition.is_empty(),
+        cascades_deletes: cascades("DELETE"),
+        cascades_updates: cascades("UPDATE"),
+        columns: columns.iter().map(column).collect(),
+        indexes: indexes(&index_parts),
+        triggers: optional(triggers(name, server, connection).await)?,
+    })
+}
+
+/// Returns the default if the server denies or does not support a query.
+fn optional<T: Default>(result: Result<T, SqlError>) -> Result<T, SqlError> {
+    match result {
+        Err(error) if matches!(error.kind, ErrorKind::Misconfigured | ErrorKind::Refused) => Ok(T::default()),
+        result => result,
+    }
+}
+
+fn column(row: &Row) -> Column {
+    let type_name: String = text(row, "type").to_lowercase().chars().take_while(char::is_ascii_alphabetic).collect();
+    let extra = text(row, "extra").to_lowercase();
+
+    Column {
+        name: text(row, "field"),
+        key_type: match type_name.as_str() {
+            "char" | "varchar" => Some(KeyType::Text(text(row, "collation"))),
+            name => INTEGERS.contains(&name).then_some(KeyType::Integer),
+        },
+        type_name,
+        is_auto_increment: extra.contains("auto_increment"),
+        is_derived: ["on update", "virtual", "stored", "persistent"].iter().any(|word| extra.contains(word)),
+    }
+}
+
+/// Groups the rows of `show index`, which has one per column.
+fn indexes(parts: &[Row]) -> Vec<Index> {
+    let mut by_name: BTreeMap<String, Vec<&Row>> = BTreeMap::new();
+    for part in parts {
+        by_name.entry(text(part, "key_name")).or_default().push(part);
+    }
+
+    let index = |(name, parts): (String, Vec<&Row>)| {
+        let columns: Vec<String> = parts.iter().map(|part| text(part, "column_name").to_lowercase()).collect();
+        Index {
+            is_primary: name == "PRIMARY",
+            is_unique: text(parts[0], "non_unique") == "0",
+            columns: if columns.iter().any(String::is_empty) { Vec::new() } else { columns },
+        }
+    };
+    by_name.into_iter().map(index).collect()
+}
+
+fn text(row: &Row, column: &str) -> String {
+    row.get(column).filter(|value| **value != Value::Null).map(Value::to_string).unwrap_or_default()
+}

@@ -1,0 +1,57 @@
+//! Finds the triggers of a table. The server may omit them for a user without the privilege TRIGGER, so an empty list
+//! counts only if the user certainly has it.
+
+use shop_file::{Query, TableName, Triggers};
+use sql_connector::{Account, SqlError};
+use sqlx::mysql::MySqlConnection;
+
+use super::information_schema::{about_table, account};
+use crate::dialect::grantee;
+use crate::setup::Server;
+use crate::wire::fetch;
+
+pub(super) async fn triggers(
+    name: &TableName,
+    server: &Server,
+    connection: &mut MySqlConnection,
+) -> Result<Triggers, SqlError> {
+    let account = account(connection).await?;
+    if !trigger_bodies(&name.within(&account.database), connection).await?.is_empty() {
+        return Ok(Triggers::Present);
+    }
+
+    let is_visible = !fetch(&select_privilege(name, &account, server), connection).await?.is_empty();
+    Ok(if is_visible { Triggers::Absent } else { Triggers::Hidden })
+}
+
+pub(super) async fn trigger_bodies(
+    name: &TableName,
+    connection: &mut MySqlConnection,
+) -> Result<Vec<String>, SqlError> {
+    let select = "select action_statement from information_schema.triggers where";
+    about_table(select, ["event_object_schema", "event_object_table"], name, connection).await
+}
+
+/// Returns a query that has a row if TRIGGER is granted directly to the user.
+fn select_privilege(name: &TableName, account: &Account, server: &Server) -> Query {
+    let database = name.database.as_ref().unwrap_or(&account.database);
+    let grantee = grantee(account);
+
+    let mut query = Query::new("select 1 from information_schema.table_privileges where privilege_type = 'TRIGGER'");
+    query.text(" and cast(grantee as binary) = ").string(&grantee);
+    query.text(" and cast(table_schema as binary) = ").string(database);
+    query.text(" and cast(table_name as binary) = ").string(&name.table);
+
+    // The server applies only one of the database patterns that match, so all of them must have the privilege.
+    let matches = if server.has_partial_revokes { "=" } else { "like" };
+    query.text(" union all select count(*) from information_schema.schema_privileges");
+    query.text(" where cast(grantee as binary) = ").string(&grantee);
+    query.text(" and ").string(database).text(&format!(" {matches} cast(table_schema as binary)"));
+    query.text(" having sum(privilege_type = 'TRIGGER') = count(distinct table_schema)");
+
+    if !server.has_partial_revokes {
+        query.text(" union all select 1 from information_schema.user_privileges where privilege_type = 'TRIGGER'");
+        query.text(" and cast(grantee as binary) = ").string(&grantee);
+    }
+    query
+}

@@ -1,0 +1,90 @@
+//! SQL of MySQL and MariaDB. Only MySQL 8 and later execute `/*!80000 … */`, and only MariaDB executes `/*M! … */`.
+
+use shop_file::{Column, Query, TableName, TableUse, Value, quoted};
+use sql_connector::{Account, ColumnKind, Dialect};
+use time::{OffsetDateTime, PrimitiveDateTime};
+
+/// Maximum length of an identifier, in characters.
+const NAME_MAX: usize = 64;
+
+pub(crate) struct MySqlDialect;
+
+impl Dialect for MySqlDialect {
+    fn select_now(&self) -> &'static str {
+        "select utc_timestamp(6)"
+    }
+
+    fn select_offset_minutes(&self) -> &'static str {
+        "select timestampdiff(minute, utc_timestamp(), now())"
+    }
+
+    fn instant(&self, expression: &str, kind: ColumnKind) -> String {
+        match kind {
+            // `unix_timestamp` returns nothing after 2038 on many servers. For such a date, `convert_tz` returns the
+            // time unconverted, which is wrong by only some hours.
+            ColumnKind::LocalTime => {
+                format!("cast(convert_tz({expression}, @@session.time_zone, '+00:00') as datetime(6))")
+            }
+            // Milliseconds since 1970 are read, because a local time is ambiguous when clocks are put back.
+            ColumnKind::Instant => format!("cast(ceil(unix_timestamp({expression}) * 1000) as signed)"),
+            _ => expression.to_owned(),
+        }
+    }
+
+    /// Converts with the offset of three hours later, and keeps the result if it converts back to the same local time.
+    fn last_occurrence(&self, local: &str) -> String {
+        let utc = format!("convert_tz({local} + interval 3 hour, @@session.time_zone, '+00:00') - interval 3 hour");
+        format!("cast(if(convert_tz({utc}, '+00:00', @@session.time_zone) = {local}, {utc}, null) as datetime(6))")
+    }
+
+    fn add_local_time(&self, time: OffsetDateTime, query: &mut Query) {
+        let utc = time.to_utc().truncate_to_second();
+        query.text("cast(convert_tz(").values(&[Value::DateTime(PrimitiveDateTime::new(utc.date(), utc.time()))]);
+        query.text(", '+00:00', @@session.time_zone) as datetime)");
+    }
+
+    fn readable(&self, alias: &str, column: &Column) -> String {
+        let name = format!("{}.{}", quoted(alias), quoted(&column.name));
+        match column.type_name.as_str() {
+            "bit" => format!("{name} + 0"),
+            kind if kind.contains("binary") || kind.contains("blob") => format!("hex({name})"),
+            _ => format!("cast({name} as char)"),
+        }
+    }
+
+    /// Names the tables, because MySQL 8 requires a write privilege on each table that a query locks.
+    fn for_update(&self, tables: &[&TableUse]) -> String {
+        let aliases: Vec<String> = tables.iter().map(|table| quoted(&table.alias)).collect();
+        match aliases.is_empty() {
+            true => " for update".to_owned(),
+            false => format!(" for update /*!80000 of {} */", aliases.join(", ")),
+        }
+    }
+
+    fn nowait(&self) -> &'static str {
+        " /*!80000 nowait */ /*M!100300 nowait */"
+    }
+
+    fn primary_key_hint(&self) -> &'static str {
+        "force index (primary)"
+    }
+
+    fn create_index(&self, table: &TableName, column: &Column) -> String {
+        let name: String = format!("{}_{}", table.table, column.name).chars().take(NAME_MAX).collect();
+        let needs_prefix = column.type_name.contains("text") || column.type_name.contains("blob");
+        let length = if needs_prefix { "(64)" } else { "" };
+
+        format!("create index {} on {} ({}{length});", quoted(&name), table.quoted(), quoted(&column.name))
+    }
+
+    fn grant(&self, privileges: &str, table: &TableName, account: &Account) -> String {
+        format!("grant {privileges} on {} to {};", table.within(&account.database).quoted(), grantee(account))
+    }
+}
+
+/// Returns the user as `'name'@'host'`.
+pub(crate) fn grantee(account: &Account) -> String {
+    let user = account.user.replace('\'', "''");
+    let (name, host) = user.rsplit_once('@').unwrap_or((&user, "%"));
+    format!("'{name}'@'{host}'")
+}

@@ -1,0 +1,89 @@
+//! Writes the shop file that `overdue shop init` prints: the ready file of a known shop, or else a draft that is
+//! guessed from the tables of the database.
+
+mod guess;
+mod tables;
+
+use connector::ConnectorError;
+use shop_file::{Catalog, Query, ShopFile};
+use sql_connector::{Connection, Driver as _, Fetch as _, SqlError};
+
+use self::guess::Guess;
+use self::tables::{Tables, tables};
+use crate::connection::{MySqlDriver, MySqlUrl};
+
+/// File of macrozheng/mall.
+pub const MALL: &str = include_str!("../../../../examples/shops/mall.toml");
+
+/// Files of known shops.
+const KNOWN: [&str; 4] = [
+    MALL,
+    include_str!("../../../../examples/shops/yudao.toml"),
+    include_str!("../../../../examples/shops/litemall.toml"),
+    include_str!("../../../../examples/shops/mall4j.toml"),
+];
+
+/// Returns a shop file for this database. `url` is written into the file. With `None`, the file gets a comment instead,
+/// which points to `OVERDUE_SHOP_DATABASE_URL`.
+pub async fn draft_file(database: &MySqlUrl, url: Option<&str>) -> Result<String, ConnectorError> {
+    let mut connection = MySqlDriver::new(database.clone(), None, None).connect().await?;
+    let text = known_or_draft(&mut connection).await?;
+
+    // TOML needs backslashes and quotes escaped.
+    let url = url.map(|url| url.replace('\\', "\\\\").replace('"', "\\\""));
+    let url_line = match url {
+        Some(url) => format!("url = \"{url}\"\n"),
+        None => "# OVERDUE_SHOP_DATABASE_URL has the URL.\n".to_owned(),
+    };
+
+    let fill_in = |line: &str| match &database.time_zone {
+        _ if line.starts_with("url = ") => url_line.clone(),
+        Some(zone) if line.trim_start_matches("# ").starts_with("time_zone = ") => {
+            format!("time_zone = \"{}\"\n", zone.as_str())
+        }
+        _ => format!("{line}\n"),
+    };
+    Ok(text.lines().map(fill_in).collect())
+}
+
+/// Returns the file of the known shop whose tables the database has, or else a draft.
+async fn known_or_draft(connection: &mut Connection) -> Result<String, SqlError> {
+    let tables = tables(connection).await?;
+    if let Some(known) = KNOWN.into_iter().find(|known| fits(known, &tables)) {
+        return Ok(known.to_owned());
+    }
+    let mut guess = Guess::new(&tables);
+    if let Some([table, status, id]) = guess.status_column() {
+        let newest = format!(
+            "select `{status}`, count(*) from (select `{status}` from `{table}` order by `{id}` desc limit 10000) newest group by 1 limit 20"
+        );
+        let rows = Query::new(&newest).rows(connection).await?;
+        guess.statuses = rows.iter().map(|row| (row.at(0).to_string(), row.at(1).to_string())).collect();
+    }
+    Ok(guess.text(&tables))
+}
+
+/// Returns true if the database has all tables that a known shop's file changes.
+fn fits(known: &str, tables: &Tables) -> bool {
+    let Ok(file) = ShopFile::parse("", known) else { return false };
+    let mut needed = file.changes().flat_map(|change| change.statement.changed_tables(&Catalog::new()));
+    needed.all(|table| tables.keys().any(|name| name.eq_ignore_ascii_case(&table.name.table)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn files_of_known_shops_are_valid_and_differ() {
+        for known in KNOWN {
+            let file = ShopFile::parse("shop.toml", known).unwrap();
+            let changes = file.changes();
+            let names = changes
+                .flat_map(|change| change.statement.tables())
+                .map(|table| (table.name.table.clone(), Vec::new()));
+            let tables: Tables = names.collect();
+            assert_eq!(KNOWN.iter().filter(|other| fits(other, &tables)).count(), 1, "{known}");
+        }
+    }
+}

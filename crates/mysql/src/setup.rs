@@ -1,0 +1,112 @@
+//! Session variables that each new connection to the shop's database gets, and the properties of the server on which
+//! they depend. All statements are sent as text, because ProxySQL and ShardingSphere do not support prepared `set` and
+//! `show`.
+
+use shop_file::TimeZone;
+use sql_connector::{NoWait, SqlError};
+use sqlx::mysql::MySqlConnection;
+
+use crate::error::{error_code, sql_error};
+use crate::wire::{raw_text, run_text};
+
+/// Error codes of the server.
+const UNKNOWN_VARIABLE: u16 = 1193;
+const UNKNOWN_TIME_ZONE: u16 = 1298;
+
+/// Seconds for which a statement waits for a locked row or table. Customers wait meanwhile for the rows that the close
+/// has locked.
+const LOCK_WAIT_S: u32 = 1;
+
+/// Properties of a server.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Server {
+    pub(crate) version: String,
+    /// True if the server is a replica, or does not accept changes for another reason.
+    pub(crate) is_read_only: bool,
+    /// True if a global privilege may have been revoked for single databases.
+    pub(crate) has_partial_revokes: bool,
+    /// True if the binary log contains statements. The server then refuses changes in READ COMMITTED.
+    logs_statements: bool,
+}
+
+impl Server {
+    pub(crate) async fn read(connection: &mut MySqlConnection) -> Result<Self, SqlError> {
+        // Not every version has each of these variables, and reading one that is missing is an error.
+        let variables = "show variables where variable_name in
+            ('version', 'read_only', 'super_read_only', 'innodb_read_only', 'log_bin', 'binlog_format',
+             'partial_revokes')";
+        let mut server = Self::default();
+        let mut has_log = false;
+        for row in run_text(variables, connection).await? {
+            let value = row.at(1).to_string();
+            let is_on = matches!(value.to_uppercase().as_str(), "ON" | "1");
+            match row.at(0).to_string().as_str() {
+                "version" => server.version = value,
+                "partial_revokes" => server.has_partial_revokes = is_on,
+                "log_bin" => has_log = is_on,
+                "binlog_format" => server.logs_statements = value.eq_ignore_ascii_case("statement"),
+                _ => server.is_read_only |= is_on,
+            }
+        }
+        server.logs_statements &= has_log;
+        Ok(server)
+    }
+
+    pub(crate) fn no_wait(&self) -> NoWait {
+        let is_old = ["5.", "10.1.", "10.2."].iter().any(|version| self.version.starts_with(version));
+        match self.is_mariadb() {
+            _ if is_old => NoWait::Unsupported,
+            true => NoWait::AllStatements,
+            false => NoWait::Queries,
+        }
+    }
+
+    fn is_mariadb(&self) -> bool {
+        self.version.contains("MariaDB")
+    }
+}
+
+/// Prepares a new connection, so that the statements of a file mean the same on every server, whatever its defaults
+/// are.
+///
+/// In strict mode, a value that does not fit its column is an error; otherwise the server would silently cut it.
+/// `sql_select_limit` gets its largest value, so that no result loses rows. `wait_timeout` is short, because the
+/// locks of a process that vanishes during a close remain until the server ends its idle connection.
+pub(crate) async fn set_up(time_zone: Option<&TimeZone>, connection: &mut MySqlConnection) -> Result<Server, SqlError> {
+    run_text("set sql_mode = 'STRICT_TRANS_TABLES', sql_select_limit = 18446744073709551615", connection).await?;
+    if let Some(zone) = time_zone {
+        set_time_zone(zone, connection).await?;
+    }
+
+    let server = Server::read(connection).await?;
+    let isolation = if server.logs_statements { "repeatable read" } else { "read committed" };
+    run_text(&format!("set session transaction isolation level {isolation}"), connection).await?;
+
+    let statement_limit = if server.is_mariadb() { "max_statement_time = 30" } else { "max_execution_time = 30000" };
+    let limits = format!(
+        "set autocommit = 1, innodb_lock_wait_timeout = {LOCK_WAIT_S}, lock_wait_timeout = {LOCK_WAIT_S}, \
+         wait_timeout = 30, {statement_limit}"
+    );
+    match raw_text(&limits, connection).await {
+        // The missing variable decides instead of the version, because proxies report a version of their own.
+        Err(error) if error_code(&error) == Some(UNKNOWN_VARIABLE) => Err(sql_error(error).within(&format!(
+            "Overdue needs at least MySQL 5.7.8 or MariaDB 10.2, and the server is {}",
+            server.version
+        ))),
+        result => result.map(|_| server).map_err(sql_error),
+    }
+}
+
+/// Sets the session's zone. If the server lacks time zone tables, a zone with a constant offset is set by that offset.
+async fn set_time_zone(zone: &TimeZone, connection: &mut MySqlConnection) -> Result<(), SqlError> {
+    let statement = |zone: &str| format!("set time_zone = '{zone}'");
+    let result = raw_text(&statement(zone.as_str()), connection).await;
+
+    match (result, zone.constant_offset()) {
+        (Err(error), Some(offset)) if error_code(&error) == Some(UNKNOWN_TIME_ZONE) => {
+            run_text(&statement(offset), connection).await?;
+            Ok(())
+        }
+        (result, _) => result.map(drop).map_err(sql_error),
+    }
+}

@@ -1,0 +1,120 @@
+//! Interface of a shop that has the orders, and the results of its calls. An order that is missing from a result, or
+//! described in an invalid way, counts neither as closed nor as unpaid, but is queried again.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use connector::{Outcome, Verdicts};
+use order::{Deadline, Money, OrderId, OrderStatus};
+use store::{
+    Actor, CloseRequest, Creation, OverduePage, PageRequest, Payment, PendingOrder, RemotePayment, Revision,
+    StoreError, TradeNote,
+};
+use time::OffsetDateTime;
+
+/// Backend of a [`RemoteStore`](crate::RemoteStore): the shop's HTTP service, or a connector to its database.
+#[async_trait]
+pub trait OrderBackend: Send + Sync + 'static {
+    /// Loads orders. Also returns the shop's time. An error may also mean that fewer orders should be loaded at a time.
+    async fn load(&self, ids: &[OrderId]) -> Result<(OffsetDateTime, Verdicts<LoadResult>), StoreError>;
+
+    /// Closes orders that have not changed since they were loaded. After an error, no order was closed, or the result
+    /// is unknown.
+    async fn close(&self, closings: &[CloseRequest], by: &Actor) -> Result<Settled, StoreError>;
+
+    /// Reports payments to the shop. The outcome per order shows whether the payment has paid it (`Done`), or came
+    /// after it had ended (`Late`) or had been paid (`Twice`). A shop's tables cannot reply, so their outcome is
+    /// `Observed`.
+    ///
+    /// The orders in `revivable` also become paid if Overdue has closed them and their stock is available. A shop that
+    /// cannot revive orders returns `Late` for them. After an error the result is unknown.
+    async fn pay(&self, payments: &[Payment], revivable: &HashSet<OrderId>, by: &Actor) -> Result<Settled, StoreError>;
+
+    /// Returns true if the shop stores the idempotency keys of closes, and so answers a repeated close with the result
+    /// of the first. Otherwise Overdue records each close before it begins (`store::BegunCloses`), so that it
+    /// recognises its own closes after a crash.
+    fn remembers_closes(&self) -> bool;
+
+    /// Returns true if [`OrderBackend::pay`] can record a payment that the shop has missed.
+    fn records_payments(&self) -> bool {
+        true
+    }
+
+    /// Returns true if a customer can begin a payment while the order closes, so that the trades must be read once more
+    /// afterwards.
+    fn can_begin_payments_late(&self) -> bool {
+        false
+    }
+
+    /// Returns these requests, and further ones for orders that must close together with them, because they share a
+    /// trade.
+    fn with_groups(&self, closings: &[CloseRequest]) -> Vec<CloseRequest> {
+        closings.to_vec()
+    }
+
+    /// Passes on to the shop what gateways have reported about unpaid trades. This is only information: no decision
+    /// depends on whether it arrives.
+    fn note(self: Arc<Self>, _notes: &[TradeNote]) {}
+
+    /// Checks that the shop can be used. Returns its time.
+    async fn ready(&self) -> Result<OffsetDateTime, StoreError>;
+
+    /// Returns a page of orders that are pending past their deadline, or `None` if the shop cannot list them.
+    async fn overdue(&self, page: &PageRequest) -> Result<Option<OverduePage>, StoreError>;
+
+    /// Returns all pending orders, or `None` if the shop cannot list them.
+    async fn pending(&self) -> Result<Option<Vec<PendingOrder>>, StoreError>;
+}
+
+/// Results of closing orders or of reporting payments.
+#[derive(Debug)]
+pub struct Settled {
+    /// Time of the shop.
+    pub now: OffsetDateTime,
+    /// Result per order.
+    pub verdicts: Verdicts<Outcome>,
+    /// Error of a call that failed while calls for other orders succeeded. The caller records the results in `verdicts`
+    /// and then returns this error, so that the remaining orders are retried in smaller batches.
+    pub partial_failure: Option<StoreError>,
+}
+
+/// State of an order at the shop.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum LoadResult {
+    /// The order exists.
+    Order(ReportedOrder),
+    /// There is no such order.
+    Unknown,
+    /// The shop cannot report the state now; the text gives the reason.
+    Later(String),
+    /// Something keeps the order from being closed, as the text describes. A later attempt may succeed.
+    Locked(String),
+    /// The shop's record of the order is invalid, and an operator must correct it. The text describes the mistake.
+    Unusable(String),
+}
+
+/// Order as the shop reports it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ReportedOrder {
+    /// Status of the order.
+    pub status: OrderStatus,
+    /// Payment deadline.
+    pub deadline: Deadline,
+    /// Values by which the shop detects that the order has changed since it was loaded, in its own form.
+    pub revision: Revision,
+    /// Amount to be paid.
+    pub amount: Money,
+    /// Time of creation, if the shop reports it.
+    pub created_at: Option<OffsetDateTime>,
+    /// Payments that have begun.
+    pub payments: Vec<RemotePayment>,
+}
+
+impl ReportedOrder {
+    /// Returns the creation of the order, if the shop reports its time.
+    #[must_use]
+    pub fn creation(&self) -> Option<Creation> {
+        self.created_at.map(|at| Creation::with_converted_deadline(at, self.deadline))
+    }
+}

@@ -1,0 +1,121 @@
+//! Turns the sections `[close]` and `[payment]` of a shop file into whole statements.
+//! `set` changes the order's own row, and each step changes other rows, such as stock or coupons.
+
+use toml::Spanned;
+
+use super::checks::check_expression;
+use super::document::{PaymentTable, StepTable};
+use super::parts::{BadShopFile, Change, Orders, Step};
+use super::source::Source;
+use crate::statement::{ORDERS, Statement};
+
+/// Statements that end the wait of orders: they close them, or record their payment.
+#[derive(Debug, Clone)]
+pub struct Settlement {
+    /// Statement that changes the orders themselves, if they still wait.
+    pub set: Change,
+    /// The same for the further orders of a common trade. It does not repeat `waiting`, which was tested under the
+    /// lock, because the steps of the first order may have changed a payment record that the condition reads.
+    pub set_sibling: Change,
+    /// Further changes.
+    pub steps: Vec<Step>,
+    /// Query that runs after the changes and must return no order. It finds orders that still meet `waiting` or `paid`
+    /// after a close, or that do not meet `paid` after a payment.
+    pub unsettled: Statement,
+    /// Part of the error message for an order that `unsettled` returns, such as "does not meet `paid` …".
+    pub mistake: &'static str,
+}
+
+/// Way to record payments that a gateway has received, and the shop has missed.
+#[derive(Debug, Clone)]
+pub enum PaymentRecord {
+    /// By the shop, which receives an event about the payment.
+    Event,
+    /// By statements.
+    Statements(Box<Settlement>),
+    /// By a service of the shop at this URL.
+    Service(String),
+}
+
+/// Parameters with the values of a payment.
+pub const PAYMENT_PARAMETERS: [&str; 6] =
+    ["order_id", "gateway", "trade_no", "transaction_id", "paid_at", "amount_minor"];
+
+impl Settlement {
+    /// Reads the statements of a close.
+    pub(super) fn of_close(
+        source: &Source<'_>,
+        orders: &Orders,
+        set: &Spanned<String>,
+        steps: Vec<Spanned<StepTable>>,
+    ) -> Result<Self, BadShopFile> {
+        let (waiting, paid) = (&orders.waiting.text, &orders.paid.text);
+        let unsettled = format!("(({waiting}\n) or ({paid}\n))");
+        let assignments = source.statement("set", set, check_expression)?;
+        let mistake = "meets `waiting` or `paid` after its close";
+        Self::compose(source, orders, (set, &assignments), steps, (&unsettled, mistake))
+    }
+
+    /// Builds the whole statements. `set` is the key as written in the file, whose position errors name, and
+    /// `assignments` is its parsed SQL. `unsettled` is the condition for the query of that name, and `mistake` the
+    /// error text for orders that meet it.
+    fn compose(
+        source: &Source<'_>,
+        orders: &Orders,
+        (set, assignments): (&Spanned<String>, &Statement),
+        steps: Vec<Spanned<StepTable>>,
+        (unsettled, mistake): (&str, &'static str),
+    ) -> Result<Self, BadShopFile> {
+        let (id, table, waiting) = (&orders.id.text, &orders.table.text, &orders.waiting.text);
+        let parse = |text: String| {
+            let statement = Statement::parse(&text, assignments.line);
+            statement.map_err(|mistake| source.mistake(set.span().start, &mistake))
+        };
+        // Expressions may end with a comment, so a line end follows each.
+        let in_orders = format!("{id}\n in (:{ORDERS})");
+        let update = format!("update {table}\n set {}\n where {in_orders}", assignments.text);
+
+        Ok(Self {
+            set: Change { statement: parse(format!("{update} and ({waiting}\n)"))?, must_match: false },
+            set_sibling: Change { statement: parse(update)?, must_match: false },
+            steps: source.steps(steps)?,
+            unsettled: parse(format!("select {id}\n as order_id from {table}\n where {in_orders} and {unsettled}"))?,
+            mistake,
+        })
+    }
+}
+
+impl PaymentRecord {
+    /// Reads the part of the file about payments.
+    pub(super) fn read(
+        source: &Source<'_>,
+        orders: &Orders,
+        table: Option<Spanned<PaymentTable>>,
+    ) -> Result<Self, BadShopFile> {
+        let Some(table) = table else { return Ok(Self::Event) };
+        let (start, table) = (table.span().start, table.into_inner());
+        match (table.set, table.url) {
+            (None, Some(url)) if table.step.is_empty() => Ok(Self::Service(url.into_inner())),
+            (Some(set), None) => {
+                let assignments = source.statement("set", &set, check_payment)?;
+                let unsettled = format!("not (({}\n) is true)", orders.paid.text);
+                let mistake = "does not meet `paid` after its payment";
+                let parts = (&set, &assignments);
+                let settlement = Settlement::compose(source, orders, parts, table.step, (&unsettled, mistake))?;
+                Ok(Self::Statements(Box::new(settlement)))
+            }
+            _ => Err(source.mistake(start, "`payment` needs either `url`, or `set` with its steps")),
+        }
+    }
+}
+
+/// Checks the assignments that mark an order as paid.
+fn check_payment(set: &Statement) -> Result<(), String> {
+    match set.parameters().find(|name| !PAYMENT_PARAMETERS.contains(name)) {
+        Some(other) => {
+            let known = PAYMENT_PARAMETERS.map(|name| format!("`:{name}`")).join(", ");
+            Err(format!("there is no parameter `:{other}`, but {known}"))
+        }
+        None => Ok(()),
+    }
+}

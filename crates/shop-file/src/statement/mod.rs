@@ -1,0 +1,162 @@
+//! SQL statements of a shop file. The server runs their original text; the syntax tree only supplies facts about them.
+
+mod keyed_update;
+mod outline;
+mod parser;
+mod query;
+mod references;
+mod targets;
+mod tokens;
+
+use std::ops::Range;
+
+use sqlparser::tokenizer::Token as Kind;
+
+pub use self::keyed_update::KeyedUpdate;
+pub use self::outline::{Action, TableUse};
+pub(crate) use self::outline::{ColumnRef, Filter, Outline};
+pub use self::query::Query;
+use self::tokens::{Token, find_keyword, tokenize};
+use crate::syntax::{EXECUTABLE_COMMENTS, ROW_COUNT};
+use crate::value::{Row, Value};
+
+/// Parameter for the IDs of all orders that are read together.
+pub(crate) const ORDERS: &str = "orders";
+
+/// Column and parameter with the ID of an order.
+pub const ORDER_ID: &str = "order_id";
+
+/// Statement or expression of a shop file.
+#[derive(Debug, Clone)]
+pub struct Statement {
+    /// SQL as written. It may end with a `--` comment, so a line break must precede anything that is appended.
+    pub text: String,
+    /// Line of the file on which it begins.
+    pub line: usize,
+    tokens: Vec<Token>,
+    /// `None` for an expression, and for SQL that the parser does not understand.
+    pub(crate) outline: Option<Outline>,
+}
+
+/// Values for the parameters of a statement.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Parameters<'a> {
+    /// Values of `:orders`.
+    pub orders: &'a [Value],
+    /// Row whose columns are the other parameters.
+    pub row: Option<&'a Row>,
+}
+
+impl<'a> Parameters<'a> {
+    /// Returns the columns of a row as parameters.
+    pub fn of(row: &'a Row) -> Self {
+        Self { orders: &[], row: Some(row) }
+    }
+
+    /// Returns the values of a parameter.
+    pub fn get(self, name: &str) -> Option<&'a [Value]> {
+        match name {
+            ORDERS => Some(self.orders),
+            name => self.row?.get(&name.to_lowercase()).map(std::slice::from_ref),
+        }
+    }
+}
+
+impl Statement {
+    /// Reads a statement. One semicolon at its end is removed.
+    pub fn parse(text: &str, line: usize) -> Result<Self, String> {
+        let mut text = text.trim();
+        let mut tokens = tokenize(text)?;
+        if let Some(last) = tokens.pop_if(|last| last.kind == Kind::SemiColon) {
+            text = text[..last.bytes.start].trim_end();
+        }
+
+        if tokens.is_empty() {
+            return Err("it is empty".to_owned());
+        }
+        if tokens.iter().any(|token| token.kind == Kind::SemiColon) {
+            return Err("it has several statements: write each as a separate string".to_owned());
+        }
+        if tokens.iter().any(|token| text[token.bytes.clone()].starts_with('?')) {
+            return Err("it has a parameter `?`: parameters have names, such as `:sku`".to_owned());
+        }
+
+        let has_hidden_sql = EXECUTABLE_COMMENTS.iter().any(|opening| text.contains(opening));
+        let outline = parser::outline(&tokens).filter(|_| !has_hidden_sql);
+        Ok(Self { text: text.to_owned(), line, tokens, outline })
+    }
+
+    /// Returns the effect of the statement, or `None` if the parser does not understand it.
+    pub fn action(&self) -> Option<Action> {
+        self.outline.as_ref().map(|outline| outline.action)
+    }
+
+    /// Returns the first word in lower case, such as `update`.
+    pub(crate) fn verb(&self) -> String {
+        self.tokens[0].name().unwrap_or_default().to_lowercase()
+    }
+
+    /// Returns the names of the parameters, in the order of the text.
+    pub fn parameters(&self) -> impl Iterator<Item = &str> {
+        self.tokens.iter().filter_map(Token::parameter)
+    }
+
+    /// Returns the names of the parameters in the condition, which decide which rows the statement locks.
+    pub fn condition_parameters(&self) -> impl Iterator<Item = &str> {
+        let start = find_keyword(&self.tokens, &["where"]).unwrap_or(self.tokens.len());
+        self.tokens[start..].iter().filter_map(Token::parameter)
+    }
+
+    /// Returns the identifiers and keywords.
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        self.tokens.iter().filter_map(Token::name)
+    }
+
+    /// Returns true if this name, given in lower case, occurs outside of strings and comments.
+    pub(crate) fn mentions(&self, name: &str) -> bool {
+        self.names().any(|word| word.to_lowercase() == name)
+    }
+
+    pub(crate) fn uses_variables(&self) -> bool {
+        self.tokens.iter().any(|token| self.text[token.bytes.clone()].starts_with('@'))
+    }
+
+    /// Returns true if no query may run between this statement and the previous one.
+    pub fn depends_on_previous(&self) -> bool {
+        self.mentions(ROW_COUNT)
+    }
+
+    /// Returns true if the statement ends with `for update`.
+    pub fn is_for_update(&self) -> bool {
+        matches!(&self.tokens[..], [.., before, last] if before.is_among(&["for"]) && last.is_among(&["update"]))
+    }
+
+    /// Returns the statement with values. The error is the name of a parameter without one.
+    pub fn query(&self, parameters: Parameters<'_>) -> Result<Query, String> {
+        let mut query = Query::default();
+        self.append(0..self.text.len(), parameters, &mut query)?;
+        Ok(query)
+    }
+
+    /// Returns the statement with these IDs as `:orders`. The error is the name of any other parameter.
+    pub fn for_orders(&self, orders: &[Value]) -> Result<Query, String> {
+        self.query(Parameters { orders, row: None })
+    }
+
+    /// Appends these bytes of the statement to a query, and a line break that ends any comment.
+    fn append(&self, bytes: Range<usize>, parameters: Parameters<'_>, query: &mut Query) -> Result<(), String> {
+        let mut position = bytes.start;
+        for token in self.tokens.iter().filter(|token| bytes.contains(&token.bytes.start)) {
+            let Some(name) = token.parameter() else { continue };
+            query.text(&self.text[position..token.bytes.start]);
+            query.values(parameters.get(name).ok_or(name)?);
+            position = token.bytes.end;
+        }
+
+        query.text(&self.text[position..bytes.end]).text("\n");
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests;

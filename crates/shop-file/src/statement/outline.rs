@@ -1,0 +1,113 @@
+//! Facts about a statement that `parser.rs` extracts from its syntax tree. Names of columns, parameters and functions
+//! are in lower case.
+
+use std::collections::HashMap;
+
+use crate::catalog::{Catalog, TableName};
+use crate::syntax::FunctionKind;
+
+/// Summary of a parsed statement.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Outline {
+    pub(crate) action: Action,
+    /// Tables, including those of subqueries.
+    pub(crate) tables: Vec<TableUse>,
+    /// Columns that an `update` sets.
+    pub(crate) assigned: Vec<ColumnRef>,
+    /// Aliases of the tables from which a multi-table `delete` removes rows.
+    pub(crate) deleted: Vec<String>,
+    /// SQL of the values of an `insert`, by row and column.
+    pub(crate) inserted: Vec<HashMap<String, String>>,
+    /// Comparisons with a parameter that every row of the outermost `where` must meet.
+    pub(crate) filters: Vec<Filter>,
+    /// Columns by which rows are looked up or joined; those that are compared with a parameter come first.
+    pub(crate) lookups: Vec<ColumnRef>,
+    /// Leading result columns by name, with the table column that each returns unchanged.
+    pub(crate) outputs: Vec<(String, Option<ColumnRef>)>,
+    /// Plain columns of the outermost `group by`, if there is one.
+    pub(crate) group_by: Option<Vec<ColumnRef>>,
+    pub(crate) calls: Vec<(String, FunctionKind)>,
+    /// True if columns are read without being named, by `*` or a natural join.
+    pub(crate) reads_all_columns: bool,
+    /// True if a limit, window or rollup makes a result row depend on other rows.
+    pub(crate) depends_on_row_set: bool,
+    /// True for an `update` of one table, without modifiers, hints, `order by` or `limit`.
+    pub(crate) is_plain_update: bool,
+}
+
+/// Effect of a statement.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Action {
+    /// `select`.
+    #[default]
+    Select,
+    /// `update`.
+    Update,
+    /// `delete`.
+    Delete,
+    /// `insert` that only adds rows.
+    Insert,
+    /// `insert … on duplicate key update`.
+    Upsert,
+    /// `replace`.
+    Replace,
+}
+
+/// Occurrence of a table in a statement.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TableUse {
+    /// Name of the table.
+    pub name: TableName,
+    /// Name by which the rest of the statement refers to it.
+    pub alias: String,
+    /// False within a subquery, and for the source of an `insert`.
+    pub is_outermost: bool,
+}
+
+/// Column as a statement names it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct ColumnRef {
+    pub(crate) alias: Option<String>,
+    pub(crate) name: String,
+}
+
+/// Condition `column = :parameter` or `column in (:parameter)`.
+#[derive(Debug, Clone)]
+pub(crate) struct Filter {
+    pub(crate) column: ColumnRef,
+    pub(crate) parameter: String,
+}
+
+impl TableUse {
+    /// Returns false if the column certainly belongs to another table.
+    pub(crate) fn may_have(&self, column: &ColumnRef, catalog: &Catalog) -> bool {
+        column.alias.as_ref().is_none_or(|alias| *alias == self.alias.to_lowercase())
+            && catalog.get(&self.name).is_none_or(|table| table.column(&column.name).is_some())
+    }
+}
+
+impl Outline {
+    /// Returns the table of a column in the outermost clauses, if there is exactly one candidate.
+    pub(crate) fn table_of(&self, column: &ColumnRef, catalog: &Catalog) -> Option<&TableUse> {
+        let mut candidates = self.tables.iter().filter(|table| table.is_outermost && table.may_have(column, catalog));
+        candidates.next().filter(|_| candidates.next().is_none())
+    }
+
+    /// Returns the table column that the result has under this name.
+    pub(crate) fn output(&self, name: &str) -> Option<&ColumnRef> {
+        self.outputs.iter().find(|(output, _)| output == name)?.1.as_ref()
+    }
+
+    /// Returns true if the statement may change rows of this table.
+    pub(crate) fn changes(&self, table: &TableUse, catalog: &Catalog) -> bool {
+        let is_joined = self.tables.iter().filter(|table| table.is_outermost).count() > 1;
+        let is_target = match self.action {
+            Action::Select => false,
+            Action::Update if is_joined => self.assigned.iter().any(|column| table.may_have(column, catalog)),
+            Action::Delete if is_joined => self.deleted.contains(&table.alias.to_lowercase()),
+            _ => true,
+        };
+
+        table.is_outermost && is_target
+    }
+}

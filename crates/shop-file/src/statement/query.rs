@@ -1,0 +1,56 @@
+//! SQL text with values. They stay separate until a driver binds or escapes the values.
+
+use crate::value::Value;
+
+/// Statement that is ready to run.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Query {
+    sql: String,
+    /// Values, each with its byte offset in `sql`.
+    arguments: Vec<(usize, Value)>,
+}
+
+impl Query {
+    /// Starts a query with this SQL.
+    pub fn new(text: &str) -> Self {
+        Self { sql: text.to_owned(), arguments: Vec::new() }
+    }
+
+    /// Appends SQL from the file or from Overdue. Data belongs into [`Self::values`].
+    pub fn text(&mut self, text: &str) -> &mut Self {
+        self.sql.push_str(text);
+        self
+    }
+
+    /// Appends values, separated by commas.
+    pub fn values(&mut self, values: &[Value]) -> &mut Self {
+        for (position, value) in values.iter().enumerate() {
+            self.text(if position == 0 { "" } else { ", " });
+            self.arguments.push((self.sql.len(), value.clone()));
+        }
+        self
+    }
+
+    /// Appends a string value.
+    pub fn string(&mut self, value: &str) -> &mut Self {
+        self.values(&[Value::Text(value.to_owned())])
+    }
+
+    /// Returns the values in the order of the text.
+    pub fn arguments(&self) -> impl Iterator<Item = &Value> {
+        self.arguments.iter().map(|(_, value)| value)
+    }
+
+    /// Returns the SQL with a placeholder or literal for each value.
+    pub fn render(&self, mut sql_of: impl FnMut(&Value) -> String) -> String {
+        let mut text = String::with_capacity(2 * self.sql.len());
+        let mut position = 0;
+
+        for (offset, value) in &self.arguments {
+            text.push_str(&self.sql[position..*offset]);
+            text.push_str(&sql_of(value));
+            position = *offset;
+        }
+        text + &self.sql[position..]
+    }
+}

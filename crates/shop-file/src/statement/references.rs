@@ -1,0 +1,159 @@
+//! Finds the tables, columns and functions to which a syntax tree refers, at any depth.
+
+use std::ops::ControlFlow;
+
+use sqlparser::ast::{
+    BinaryOperator, Expr, FunctionArguments, Ident, InTarget, ObjectName, Query, Select, SelectItem, Statement as Tree,
+    TableFactor, Value, Visit as _, Visitor,
+};
+use sqlparser::tokenizer::Location;
+
+use super::outline::{Action, ColumnRef, Filter, Outline, TableUse};
+use crate::catalog::TableName;
+use crate::syntax::FunctionKind;
+
+/// Adds the references to the outline. Returns `None` for constructs that an outline cannot describe.
+pub(super) fn collect_references(tree: &Tree, outline: &mut Outline) -> Option<()> {
+    tree.visit(&mut Collector { outline, scopes: Vec::new() }).continue_value()
+}
+
+struct Collector<'a> {
+    outline: &'a mut Outline,
+    /// Common table expressions of each enclosing query.
+    scopes: Vec<Vec<CommonTable>>,
+}
+
+/// Name from a `with` clause, which hides a real table from the given position on.
+struct CommonTable {
+    name: String,
+    visible_from: Location,
+}
+
+impl Visitor for Collector<'_> {
+    type Break = ();
+
+    /// Stops at `with … update`, which the tree shows as a query.
+    fn pre_visit_statement(&mut self, _: &Tree) -> ControlFlow<()> {
+        if self.scopes.is_empty() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+    }
+
+    fn pre_visit_query(&mut self, query: &Query) -> ControlFlow<()> {
+        self.outline.depends_on_row_set |= query.limit_clause.is_some() || query.fetch.is_some();
+
+        let mut scope = Vec::new();
+        if let Some(with) = &query.with {
+            for table in &with.cte_tables {
+                let span = if with.recursive { table.alias.name.span } else { table.closing_paren_token.0.span };
+                scope.push(CommonTable { name: table.alias.name.value.clone(), visible_from: span.start });
+            }
+        }
+        self.scopes.push(scope);
+        ControlFlow::Continue(())
+    }
+
+    fn post_visit_query(&mut self, _: &Query) -> ControlFlow<()> {
+        self.scopes.pop();
+        ControlFlow::Continue(())
+    }
+
+    fn pre_visit_select(&mut self, select: &Select) -> ControlFlow<()> {
+        let is_wildcard = |item| matches!(item, &SelectItem::Wildcard(_) | &SelectItem::QualifiedWildcard(..));
+        self.outline.reads_all_columns |= select.projection.iter().any(is_wildcard);
+        ControlFlow::Continue(())
+    }
+
+    fn pre_visit_table_factor(&mut self, factor: &TableFactor) -> ControlFlow<()> {
+        match factor {
+            TableFactor::Table { name, .. } if self.is_virtual(name) => {}
+            TableFactor::Table { name, alias, args: None, .. } => {
+                let Some(mut table) = table_use(name) else { return ControlFlow::Break(()) };
+                table.alias = alias.as_ref().map_or(table.alias, |alias| alias.name.value.clone());
+                table.is_outermost = self.scopes.len() == usize::from(self.outline.action == Action::Select);
+                self.outline.tables.push(table);
+            }
+            TableFactor::Derived { .. } | TableFactor::NestedJoin { .. } | TableFactor::JsonTable { .. } => {}
+            _ => return ControlFlow::Break(()),
+        }
+        ControlFlow::Continue(())
+    }
+
+    fn pre_visit_expr(&mut self, expr: &Expr) -> ControlFlow<()> {
+        if let Some(filter) = filter_of(expr) {
+            self.outline.lookups.insert(0, filter.column);
+        }
+
+        match expr {
+            Expr::Function(function) => {
+                let name = function.name.to_string().to_lowercase();
+                let is_empty = matches!(&function.args, FunctionArguments::List(list) if list.args.is_empty());
+                let kind = FunctionKind::of(&name, !is_empty);
+                self.outline.calls.push((name, kind));
+                self.outline.depends_on_row_set |= function.over.is_some();
+            }
+            Expr::BinaryOp { left, op: BinaryOperator::Eq, right } => {
+                if let (Some(left), Some(right)) = (column_of(left), column_of(right)) {
+                    self.outline.lookups.extend([left, right]);
+                }
+            }
+            Expr::In { expr, target: InTarget::Subquery(_), negated: false, .. } => {
+                self.outline.lookups.extend(column_of(expr));
+            }
+            _ => {}
+        }
+        ControlFlow::Continue(())
+    }
+}
+
+impl Collector<'_> {
+    /// Returns true for `dual` and common table expressions.
+    fn is_virtual(&self, name: &ObjectName) -> bool {
+        let [name] = identifiers(name)[..] else { return false };
+        let is_dual = name.quote_style.is_none() && name.value.eq_ignore_ascii_case("dual");
+        let mut common = self.scopes.iter().flatten();
+
+        is_dual || common.any(|table| table.name == name.value && table.visible_from < name.span.start)
+    }
+}
+
+/// Returns an outermost table without an alias.
+pub(super) fn table_use(name: &ObjectName) -> Option<TableUse> {
+    let mut parts = identifiers(name).into_iter().map(|part| part.value.clone());
+    let table = parts.next_back()?;
+
+    Some(TableUse { alias: table.clone(), name: TableName { database: parts.next_back(), table }, is_outermost: true })
+}
+
+/// Returns the expression if it compares a column with a parameter.
+pub(super) fn filter_of(expr: &Expr) -> Option<Filter> {
+    let (column, value) = match expr {
+        Expr::BinaryOp { left, op: BinaryOperator::Eq, right } => (left, &**right),
+        Expr::In { expr, target: InTarget::List(list), negated: false, .. } if list.len() == 1 => (expr, &list[0]),
+        _ => return None,
+    };
+    let Expr::Value(value) = value else { return None };
+    let Value::Placeholder(parameter) = &value.value else { return None };
+
+    Some(Filter { column: column_of(column)?, parameter: parameter.strip_prefix(':')?.to_lowercase() })
+}
+
+/// Returns the expression if it is a plain column.
+pub(super) fn column_of(expr: &Expr) -> Option<ColumnRef> {
+    match expr {
+        Expr::Identifier(name) => column(vec![name]),
+        Expr::CompoundIdentifier(parts) => column(parts.iter().collect()),
+        _ => None,
+    }
+}
+
+pub(super) fn named_column(name: &ObjectName) -> Option<ColumnRef> {
+    column(identifiers(name))
+}
+
+fn column(mut parts: Vec<&Ident>) -> Option<ColumnRef> {
+    let name = parts.pop()?.value.to_lowercase();
+    Some(ColumnRef { alias: parts.pop().map(|alias| alias.value.to_lowercase()), name })
+}
+
+fn identifiers(name: &ObjectName) -> Vec<&Ident> {
+    name.0.iter().filter_map(|part| part.as_ident()).collect()
+}

@@ -1,0 +1,119 @@
+//! Tables and rows that a statement reads or changes, for grants, locks, previews and index advice.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use sqlparser::tokenizer::Token as Kind;
+
+use super::outline::{Action, TableUse};
+use super::query::Query;
+use super::tokens::find_keyword;
+use super::{Parameters, Statement};
+use crate::catalog::{Catalog, Column, Table, TableName};
+use crate::syntax::{FunctionKind, MODIFIERS, quoted};
+
+impl Statement {
+    /// Returns the tables that the statement names. There are none if the parser does not understand it.
+    pub fn tables(&self) -> &[TableUse] {
+        self.outline.as_ref().map_or(&[], |outline| &outline.tables)
+    }
+
+    /// Returns the tables that the statement may change. The catalog resolves the unqualified columns of a join.
+    pub fn changed_tables(&self, catalog: &Catalog) -> Vec<&TableUse> {
+        let Some(outline) = &self.outline else { return Vec::new() };
+        outline.tables.iter().filter(|table| outline.changes(table, catalog)).collect()
+    }
+
+    /// Returns the names of the changed tables. In SQL that the parser does not understand, any word may be one.
+    pub fn possibly_changed_tables(&self, catalog: &Catalog) -> BTreeSet<TableName> {
+        match self.outline {
+            Some(_) => self.changed_tables(catalog).into_iter().map(|table| table.name.clone()).collect(),
+            None => self.names().map(|word| TableName { database: None, table: word.to_owned() }).collect(),
+        }
+    }
+
+    /// Returns a column by which the statement searches this table, and with which no index starts.
+    pub fn unindexed_column<'a>(&self, table: &TableUse, catalog: &'a Catalog) -> Option<&'a Column> {
+        let definition = catalog.get(&table.name)?;
+        let is_indexed = |name| definition.indexes.iter().any(|index| index.columns.first() == Some(name));
+
+        let mut lookups = self.outline.as_ref()?.lookups.iter();
+        let column = lookups.find(|column| table.may_have(column, catalog) && !is_indexed(&column.name))?;
+        definition.column(&column.name)
+    }
+
+    /// Returns a query for these columns of the rows that an `update` or `delete` matches. Returns `None` for other
+    /// statements, and if evaluating the condition once more could have side effects.
+    pub fn select_matched(&self, columns: &str, parameters: Parameters<'_>) -> Option<Query> {
+        let offset = |position: usize| self.tokens.get(position).map_or(self.text.len(), |token| token.bytes.start);
+        let mut query = Query::new(&format!("select {columns} from "));
+
+        for clause in self.source_and_condition()? {
+            if self.may_have_side_effects(clause.clone()) {
+                return None;
+            }
+            self.append(offset(clause.start)..offset(clause.end), parameters, &mut query).ok()?;
+        }
+        Some(query)
+    }
+
+    /// Returns a query for these columns of the rows that share a unique key with the values of an `insert`. Returns
+    /// `None` unless the statement lists the values of such a key.
+    pub fn select_inserted(&self, columns: &str, table: &Table, parameters: Parameters<'_>) -> Option<Query> {
+        let outline = self.outline.as_ref()?;
+        let mut conditions = Vec::new();
+        for row in &outline.inserted {
+            for index in table.indexes.iter().filter(|index| index.is_unique && !index.columns.is_empty()) {
+                let equals = |column: &String| Some(format!("{} = ({})", quoted(column), row.get(column)?));
+                let key = index.columns.iter().map(equals).collect::<Option<Vec<_>>>();
+                conditions.extend(key.map(|key| key.join(" and ")));
+            }
+        }
+
+        let name = outline.tables.first()?.name.quoted();
+        let select = Self::parse(&format!("select 1 from {name} where {}", conditions.join(" or ")), self.line).ok()?;
+        if conditions.is_empty() || select.mentions("default") || select.may_have_side_effects(0..select.tokens.len()) {
+            return None;
+        }
+
+        let mut query = Query::new(&format!("select {columns}"));
+        select.append("select 1".len()..select.text.len(), parameters, &mut query).ok()?;
+        Some(query)
+    }
+
+    /// Returns the token ranges of the table list, and of the clauses from `where` on.
+    fn source_and_condition(&self) -> Option<[Range<usize>; 2]> {
+        let tokens = &self.tokens;
+        let condition = find_keyword(tokens, &["where", "order", "limit"]).unwrap_or(tokens.len());
+        let end = find_keyword(tokens, &["returning"]).unwrap_or(tokens.len()).max(condition);
+
+        let source = match self.action()? {
+            Action::Update => {
+                let modifiers = tokens[1..].iter().take_while(|token| token.is_among(&MODIFIERS)).count();
+                1 + modifiers..find_keyword(tokens, &["set"])?
+            }
+            Action::Delete => {
+                // After a `join`, `using` introduces columns instead of the table list.
+                let using = find_keyword(tokens, &["using", "join"]).filter(|at| tokens[*at].is_among(&["using"]));
+                using.or(find_keyword(tokens, &["from"]))? + 1..condition
+            }
+            _ => return None,
+        };
+        (source.start < source.end && source.end <= condition).then_some([source, condition..end])
+    }
+
+    /// Returns true if these tokens assign a variable or call an unknown function.
+    fn may_have_side_effects(&self, range: Range<usize>) -> bool {
+        let Some(outline) = &self.outline else { return true };
+        let is_unknown = |name: &str| {
+            let mut unknown = outline.calls.iter().filter(|(_, kind)| *kind == FunctionKind::Unknown);
+            unknown.any(|(call, _)| call.trim_end_matches('`').ends_with(&name.to_lowercase()))
+        };
+
+        self.tokens[range].windows(2).any(|pair| match pair[1].kind {
+            Kind::Assignment => true,
+            Kind::LParen => pair[0].name().is_some_and(is_unknown),
+            _ => false,
+        })
+    }
+}

@@ -1,0 +1,68 @@
+//! Reports which statements are batched, and which could not be analysed.
+
+use connector::PlannedStatement;
+use shop_file::{Operation, Plan, Reason, Settlement, Stage, Triggers};
+
+use super::examination::Check;
+use super::grants::Grants;
+use crate::driver::SqlError;
+
+impl Check<'_> {
+    pub(super) async fn describe_batching(&mut self) -> Result<(), SqlError> {
+        let plan = Plan::batched(&self.file.close, &self.catalog);
+        self.report.plan = planned_statements(&plan, &self.file.close);
+
+        for change in self.file.changes().filter(|change| change.statement.action().is_none()) {
+            let problem = "the statement cannot be analysed, so its changes are not shown";
+            self.report.note(Some(change.statement.line), problem, "it runs as written: verify its result in a copy");
+        }
+
+        if let [Stage::PerOrder { operations, reason: Reason::HiddenTriggers(_) }] = &plan.stages[..] {
+            self.note_hidden_triggers(operations).await?;
+        }
+        Ok(())
+    }
+
+    async fn note_hidden_triggers(&mut self, operations: &[Operation]) -> Result<(), SqlError> {
+        let mut grants = Grants::default();
+        for operation in operations {
+            for table in operation.statement(&self.file.close).changed_tables(&self.catalog) {
+                if self.catalog.get(&table.name).is_some_and(|table| table.triggers == Triggers::Hidden) {
+                    grants.add_privileges(&table.name, &["trigger"]);
+                }
+            }
+        }
+
+        let account = self.connection.account().await?;
+        let problem = format!("the user {} cannot see triggers, so nothing is batched", account.user);
+        let advice = format!(
+            "closes are correct, but slower; this privilege shows triggers, and also allows changing them:{}",
+            grants.statements(self.connection.dialect(), &account)
+        );
+        self.report.note(None, problem, advice);
+        Ok(())
+    }
+}
+
+fn planned_statements(plan: &Plan, close: &Settlement) -> Vec<PlannedStatement> {
+    let mut statements = Vec::new();
+
+    for stage in &plan.stages {
+        for operation in stage.operations() {
+            let key = match *operation {
+                Operation::Rows { .. } => "rows",
+                Operation::Set => "set",
+                Operation::Change { step, change } => close.steps[step].changes[change].key(),
+                Operation::Verify => continue,
+            };
+            let unbatched_because = match stage {
+                Stage::PerOrder { reason, .. } => Some(reason.to_string()),
+                Stage::Batched(_) | Stage::Combined(..) => None,
+            };
+            statements.push(PlannedStatement { line: operation.statement(close).line, key, unbatched_because });
+        }
+    }
+
+    statements.sort_by_key(|statement| statement.line);
+    statements
+}

@@ -1,0 +1,50 @@
+//! Privileges that the statements of a file need.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use shop_file::{Action, Catalog, Statement, TableName};
+
+use crate::driver::{Account, Dialect};
+
+/// Privileges by table, which `overdue shop check` prints as `grant` statements.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct Grants(BTreeMap<TableName, BTreeSet<&'static str>>);
+
+impl Grants {
+    /// Adds the privileges for a statement. Every table needs `select`, because the check shows the changed rows.
+    pub(super) fn add(&mut self, statement: &Statement, catalog: &Catalog) {
+        for table in statement.tables() {
+            self.add_privileges(&table.name, &["select"]);
+            if table.is_outermost && statement.is_for_update() {
+                self.add_privileges(&table.name, &["update"]);
+            }
+        }
+
+        let privileges: &[_] = match statement.action() {
+            Some(Action::Update) => &["update"],
+            Some(Action::Delete) => &["delete"],
+            Some(Action::Insert) => &["insert"],
+            Some(Action::Upsert) => &["insert", "update"],
+            Some(Action::Replace) => &["insert", "delete"],
+            Some(Action::Select) | None => &[],
+        };
+        for table in statement.changed_tables(catalog) {
+            self.add_privileges(&table.name, privileges);
+        }
+    }
+
+    pub(super) fn add_privileges(&mut self, table: &TableName, privileges: &[&'static str]) {
+        self.0.entry(table.clone()).or_default().extend(privileges);
+    }
+
+    /// Returns the `grant` statements, each on a new, indented line.
+    pub(super) fn statements(&self, dialect: &dyn Dialect, account: &Account) -> String {
+        let mut statements = String::new();
+        for (table, privileges) in &self.0 {
+            let privileges = privileges.iter().copied().collect::<Vec<_>>().join(", ");
+            statements.push_str("\n     ");
+            statements.push_str(&dialect.grant(&privileges, table, account));
+        }
+        statements
+    }
+}

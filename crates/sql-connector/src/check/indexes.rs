@@ -1,0 +1,55 @@
+//! Part of `overdue shop check` that runs `explain` for the queries of the shop file, and reports those that read a
+//! whole table.
+
+use order::OrderId;
+use shop_file::{Statement, TableUse, Value};
+
+use super::examination::Check;
+use crate::driver::{FullRead, SqlError};
+use crate::orders::Columns;
+
+impl Check<'_> {
+    /// Reports the queries that read whole tables. For the query that locks orders, that is a fault, because it would
+    /// lock all of them. The others get a note: they work, but each batch of due orders waits for them.
+    pub(super) async fn examine_queries(&mut self, columns: Columns, id: &OrderId) -> Result<(), SqlError> {
+        let ids: Vec<Value> = columns.id(id).into_iter().collect();
+        if let Ok(query) = self.file.lock.for_orders(&ids)
+            && let Some(read) = self.connection.full_reads(&query).await?.first()
+        {
+            let problem = format!("each close would read and lock all of {}", describe(read, &self.file.lock));
+            let advice = "use an indexed column for `id`, such as the primary key";
+            self.report.fault(Some(self.file.orders.id.line), problem, advice);
+        }
+        let steps = self.file.close.steps.iter().filter_map(|step| step.rows.as_ref());
+        for statement in self.file.orders.trades.iter().chain(steps) {
+            let Ok(query) = statement.for_orders(&ids) else { continue };
+            for read in self.connection.full_reads(&query).await? {
+                let problem = format!("the query reads all of {}", describe(&read, statement));
+                let advice = match self.missing_index(&read, statement) {
+                    Some(index) => format!("it works, but an index makes closes much faster:\n     {index}"),
+                    None => "it works, but closes are much faster if its condition can use an index".to_owned(),
+                };
+                self.report.note(Some(statement.line), problem, advice);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the `create index` that avoids a full read.
+    fn missing_index(&self, read: &FullRead, statement: &Statement) -> Option<String> {
+        let table = table_of(read, statement)?;
+        let column = statement.unindexed_column(table, &self.catalog)?;
+        Some(self.connection.dialect().create_index(&table.name, column))
+    }
+}
+
+/// Returns the name and size of a table that is read in full.
+pub(super) fn describe(read: &FullRead, statement: &Statement) -> String {
+    let name = table_of(read, statement).map_or(&read.alias, |table| &table.name.table);
+    format!("{name} (about {} rows)", read.rows)
+}
+
+/// Returns `None` if the statement does not name the table, as with a table behind a view.
+pub(super) fn table_of<'a>(read: &FullRead, statement: &'a Statement) -> Option<&'a TableUse> {
+    statement.tables().iter().find(|table| table.alias.eq_ignore_ascii_case(&read.alias))
+}

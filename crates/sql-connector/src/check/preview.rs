@@ -1,0 +1,153 @@
+//! Follows the runner during a trial, to find the rows that each statement changes.
+
+use std::collections::{BTreeSet, HashSet};
+
+use async_trait::async_trait;
+use connector::{ErrorKind, RowChangeKind};
+use shop_file::{Action, Catalog, Parameters, Query, Statement, Table, TableUse, Value, quoted};
+
+use super::changed_rows::{ChangedRows, select_list};
+use super::indexes::{describe, table_of};
+use crate::driver::{Cause, Connection, Dialect, Executed, Fetch as _, SqlError};
+use crate::settle::Observer;
+
+/// Observations of one trial.
+pub(super) struct Preview<'a> {
+    catalog: &'a Catalog,
+    pub(super) rows: ChangedRows,
+    /// Lines of the statements that have returned or matched a row.
+    pub(super) lines_with_rows: BTreeSet<usize>,
+    /// Statements that are known to use an index.
+    approved: HashSet<String>,
+}
+
+impl<'a> Preview<'a> {
+    pub(super) fn new(catalog: &'a Catalog) -> Self {
+        Self { catalog, rows: ChangedRows::default(), lines_with_rows: BTreeSet::new(), approved: HashSet::new() }
+    }
+
+    /// Returns the definition of a table whose rows can be identified by a key.
+    fn keyed(&self, target: &TableUse) -> Option<&'a Table> {
+        self.catalog.get(&target.name).filter(|table| !table.primary_key().is_empty())
+    }
+
+    /// Returns a query for the rows that a statement matches, or whose keys it inserts.
+    fn select_affected(
+        &self,
+        dialect: &dyn Dialect,
+        statement: &Statement,
+        target: &TableUse,
+        parameters: Parameters<'_>,
+    ) -> Option<Query> {
+        let table = self.keyed(target)?;
+        let columns = select_list(dialect, table, &target.alias);
+
+        match statement.action()? {
+            // The condition would have another value in a separate query.
+            _ if statement.depends_on_previous() => None,
+            Action::Update | Action::Delete => statement.select_matched(&columns, parameters),
+            _ => statement.select_inserted(&columns, table, parameters),
+        }
+    }
+
+    /// Returns a query for the rows of a plain `insert` whose keys the server has generated.
+    fn select_generated(&self, dialect: &dyn Dialect, target: &TableUse, executed: Executed) -> Option<Query> {
+        let table = self.keyed(target)?;
+        let key = quoted(&table.columns.iter().find(|column| column.is_auto_increment)?.name);
+        let columns = select_list(dialect, table, &target.alias);
+
+        let mut query = Query::new(&format!("select {columns} from {} where {key} >= ", target.name.quoted()));
+        query.values(&[Value::Unsigned(executed.first_id?)]);
+        query.text(&format!(" order by {key} limit {}", executed.matched));
+        Some(query)
+    }
+
+    /// Remembers the rows of a query. Returns false if there are none.
+    async fn read(
+        &mut self,
+        connection: &mut Connection,
+        target: &TableUse,
+        query: Option<Query>,
+        kind: RowChangeKind,
+    ) -> Result<bool, SqlError> {
+        let (Some(query), Some(table)) = (query, self.keyed(target)) else { return Ok(false) };
+        let rows = query.rows(connection).await?;
+
+        let is_found = !rows.is_empty();
+        self.rows.add(&target.name, table, rows, kind);
+        Ok(is_found)
+    }
+}
+
+#[async_trait]
+impl Observer for Preview<'_> {
+    fn found_rows(&mut self, statement: &Statement) {
+        self.lines_with_rows.insert(statement.line);
+    }
+
+    /// Rejects a change that reads a whole table, because it would lock all of its rows in the live shop.
+    async fn approve(
+        &mut self,
+        connection: &mut Connection,
+        statement: &Statement,
+        query: &Query,
+    ) -> Result<(), SqlError> {
+        if !self.approved.insert(statement.text.clone()) {
+            return Ok(());
+        }
+
+        let mut reads = connection.full_reads(query).await?;
+        reads.retain(|read| statement.action().is_none() || table_of(read, statement).is_some());
+        let Some(read) = reads.first() else { return Ok(()) };
+
+        let text = format!("the statement would read and lock all of {}, so it was not run", describe(read, statement));
+        Err(SqlError { cause: Cause::FullRead, ..SqlError::new(ErrorKind::Refused, text) })
+    }
+
+    async fn before(
+        &mut self,
+        connection: &mut Connection,
+        statement: &Statement,
+        parameters: Parameters<'_>,
+    ) -> Result<(), SqlError> {
+        for target in statement.changed_tables(self.catalog) {
+            let query = self.select_affected(connection.dialect(), statement, target, parameters);
+            self.read(connection, target, query, RowChangeKind::Changed).await?;
+        }
+        Ok(())
+    }
+
+    async fn after(
+        &mut self,
+        connection: &mut Connection,
+        statement: &Statement,
+        parameters: Parameters<'_>,
+        executed: Executed,
+    ) -> Result<(), SqlError> {
+        if executed.matched == 0 {
+            return Ok(());
+        }
+        self.found_rows(statement);
+
+        for target in statement.changed_tables(self.catalog) {
+            let affected = self.select_affected(connection.dialect(), statement, target, parameters);
+            let is_shown = match statement.action() {
+                Some(Action::Update | Action::Delete) => affected.is_some(),
+                _ => self.read(connection, target, affected, RowChangeKind::Added).await?,
+            };
+            if is_shown {
+                continue;
+            }
+
+            if statement.action() == Some(Action::Insert) {
+                let generated = self.select_generated(connection.dialect(), target, executed);
+                if !self.read(connection, target, generated, RowChangeKind::Added).await? {
+                    self.rows.summarize(&target.name, RowChangeKind::Added, executed.matched.to_string());
+                }
+            } else {
+                self.rows.summarize(&target.name, RowChangeKind::Changed, "changed, but cannot be shown".to_owned());
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,170 @@
+//! Trials of `overdue shop check`: the worker's runner closes orders, or marks them as paid, in a transaction that is
+//! rolled back.
+
+use connector::{ErrorKind, MissedPayment, RowChange, TableOrder, Trade, Trial};
+use order::OrderId;
+use shop_file::{PaymentRecord, Plan, Row, Settlement};
+
+use super::examination::Check;
+use super::preview::Preview;
+use crate::driver::{Cause, Rollback, SqlError};
+use crate::orders::{Columns, Group, Schema, lock_orders};
+use crate::settle::{HeldRows, Job, Locking, Observer, TRANSACTION_ORDERS_MAX, payment_parameters, run};
+
+/// Orders and statements of a trial. A single group is previewed; several groups run with the batched plan.
+#[derive(Clone, Copy)]
+struct Subject<'a> {
+    columns: Columns,
+    groups: &'a [Vec<OrderId>],
+    settlement: &'a Settlement,
+    payment: Option<&'a Row>,
+}
+
+impl Check<'_> {
+    /// Tries the close of an order. If the file records payments, it also tries a made-up one, until that succeeds.
+    pub(super) async fn try_order(
+        &mut self,
+        columns: Columns,
+        id: &OrderId,
+        order: &TableOrder,
+    ) -> Result<(), SqlError> {
+        let file = self.file;
+        let groups = [Group::orders(&order.revision)];
+        let close = Subject { columns, groups: &groups, settlement: &file.close, payment: None };
+        self.preview(id, order, close).await?;
+
+        if let PaymentRecord::Statements(settlement) = &file.payment
+            && !self.report.trials.iter().any(|trial| trial.is_payment)
+        {
+            let trade = Trade { gateway: "test".to_owned(), trade_no: "TEST".to_owned() };
+            let payment = MissedPayment {
+                id: id.clone(),
+                trade: order.trades.first().cloned().unwrap_or(trade),
+                transaction_id: "TEST".to_owned(),
+                paid_at: None,
+                amount_minor: order.amount.minor,
+            };
+            let values = payment_parameters(&payment, self.connection, columns).await?;
+            self.preview(id, order, Subject { settlement, payment: Some(&values), ..close }).await?;
+        }
+        Ok(())
+    }
+
+    /// Tries to close the orders in one transaction, as a worker would.
+    pub(super) async fn try_together(
+        &mut self,
+        columns: Columns,
+        orders: &[(OrderId, TableOrder)],
+    ) -> Result<(), SqlError> {
+        let groups: Vec<_> =
+            orders.iter().take(TRANSACTION_ORDERS_MAX).map(|(_, order)| Group::orders(&order.revision)).collect();
+        if groups.len() < 2 {
+            return Ok(());
+        }
+
+        let subject = Subject { columns, groups: &groups, settlement: &self.file.close, payment: None };
+        match self.run_and_roll_back(subject).await? {
+            Ok(_) => {}
+            Err(error) if matches!(error.kind, ErrorKind::Slow | ErrorKind::Busy) => {
+                self.report.note(
+                    None,
+                    format!("closing several orders together was not tested: {error}"),
+                    advice(&error),
+                );
+            }
+            Err(error) => {
+                let problem = format!("each order can be closed, but not all of them: {error}");
+                self.report.fault(None, problem, advice(&error));
+            }
+        }
+        Ok(())
+    }
+
+    async fn preview(&mut self, id: &OrderId, order: &TableOrder, subject: Subject<'_>) -> Result<(), SqlError> {
+        if self.report.has_incomplete_rollback {
+            return Ok(());
+        }
+
+        let is_payment = subject.payment.is_some();
+        match self.run_and_roll_back(subject).await? {
+            Ok(changes) => {
+                self.report.trials.push(Trial {
+                    ids: subject.groups.concat(),
+                    order: order.clone(),
+                    is_payment,
+                    changes,
+                });
+            }
+            Err(error) if error.cause == Cause::FullRead => self.report.fault(None, &error, advice(&error)),
+            Err(error) => {
+                let action = if is_payment { "recorded as paid" } else { "closed" };
+                self.report.fault(None, format!("order {id} cannot be {action}: {error}"), advice(&error));
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs a trial, with restarts after conflicts. The inner error is a finding; the outer one ends the check.
+    async fn run_and_roll_back(&mut self, subject: Subject<'_>) -> Result<Result<Vec<RowChange>, SqlError>, SqlError> {
+        let mut locking = if subject.payment.is_some() { Locking::in_turn() } else { Locking::default() };
+
+        loop {
+            self.connection.begin().await?;
+            let result = match self.attempt(subject, &locking).await {
+                Err(error) if error.kind == ErrorKind::Unreachable => return Err(error),
+                result => result,
+            };
+
+            if self.connection.rollback().await? == Rollback::Incomplete {
+                self.report_incomplete_rollback(&subject.groups.concat());
+                return Ok(result);
+            }
+            match &result {
+                Err(error) if error.blame.is_conflict && locking.restart_after(error, subject.groups.len()) => {}
+                _ => return Ok(result),
+            }
+        }
+    }
+
+    async fn attempt(&mut self, subject: Subject<'_>, locking: &Locking) -> Result<Vec<RowChange>, SqlError> {
+        let Subject { columns, groups, settlement, payment } = subject;
+        let (file, catalog) = (self.file, &self.catalog);
+        let mut preview = Preview::new(catalog);
+        let (plan, observer): (_, Option<&mut dyn Observer>) = match groups {
+            [_] => (Plan::sequential(settlement), Some(&mut preview)),
+            _ => (Plan::batched(settlement, catalog), None),
+        };
+
+        let held_rows = &HeldRows::default();
+        let job =
+            Job { schema: Schema { file, columns }, settlement, plan: &plan, catalog, payment, locking, held_rows };
+        lock_orders(self.connection, file, &columns.padded_ids(&groups.concat())).await?;
+        run(self.connection, job, groups, observer).await?;
+
+        self.lines_with_rows.extend(preview.lines_with_rows);
+        preview.rows.compare(self.connection, catalog).await
+    }
+
+    fn report_incomplete_rollback(&mut self, ids: &[OrderId]) {
+        let ids = ids.iter().map(OrderId::as_str).collect::<Vec<_>>().join(", ");
+        let problem = format!(
+            "the rollback was incomplete: the trial of order {ids} has changed a table without transactions, \
+             probably through a trigger or stored function"
+        );
+        let advice = "as an administrator, find that table, undo the change, and give it a transactional engine";
+
+        self.report.has_incomplete_rollback = true;
+        self.report.fault(None, problem, advice);
+    }
+}
+
+fn advice(error: &SqlError) -> &'static str {
+    match (error.kind, error.cause) {
+        (ErrorKind::Slow | ErrorKind::Busy, _) => {
+            "another transaction holds the row, perhaps that of a customer: run the check again"
+        }
+        (_, Cause::NoMatch) => "correct it; or, if that can be right, as for unlimited stock, use `may_change`",
+        (_, Cause::FullRead) => "return the primary keys of these rows in `rows`, and change the rows by primary key",
+        _ => "correct the statement",
+    }
+}

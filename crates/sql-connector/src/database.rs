@@ -1,0 +1,74 @@
+//! State that loads, closes, searches and checks share.
+
+use connector::ErrorKind;
+use shop_file::{Catalog, ShopFile};
+use time::OffsetDateTime;
+use tokio::sync::OnceCell;
+
+use crate::driver::{Connection, Driver, Pool, SqlError};
+use crate::orders::{Columns, Schema, now};
+
+/// A shop's database: the connections to it, and the file that describes its orders.
+pub(crate) struct Database {
+    pub(crate) file: ShopFile,
+    pub(crate) pool: Pool,
+    columns: OnceCell<Columns>,
+}
+
+impl Database {
+    pub(crate) fn new(file: ShopFile, driver: Box<dyn Driver>) -> Self {
+        Self { file, pool: Pool::new(driver), columns: OnceCell::new() }
+    }
+
+    /// Checks that the server accepts changes and has the table of orders. Returns its time.
+    pub(crate) async fn ready(&self) -> Result<OffsetDateTime, SqlError> {
+        let checking = self.pool.call(async |connection| {
+            if connection.server().await?.is_read_only {
+                let text = format!("{} is read-only: name the primary server", self.pool.driver().address());
+                return Err(SqlError::new(ErrorKind::Unreachable, text));
+            }
+
+            self.schema(connection).await?;
+            now(connection).await
+        });
+        checking.await
+    }
+
+    /// Returns the schema. The types of the columns are read once.
+    pub(crate) async fn schema(&self, connection: &mut Connection) -> Result<Schema<'_>, SqlError> {
+        let columns = *self.columns.get_or_try_init(|| Columns::read(connection, &self.file)).await?;
+        Ok(Schema { file: &self.file, columns })
+    }
+
+    /// Reads the current definitions of the file's tables.
+    pub(crate) async fn catalog(&self, connection: &mut Connection) -> Result<Catalog, SqlError> {
+        let mut catalog = Catalog::new();
+
+        for name in self.file.tables() {
+            match connection.table(name).await {
+                Ok(table) => catalog.insert(name.clone(), table),
+                Err(error) if error.kind == ErrorKind::Unreachable => return Err(error),
+                // An unknown table only prevents batching. If it is unusable, its statement reports that.
+                Err(_) => continue,
+            };
+        }
+        Ok(catalog)
+    }
+
+    /// Runs `read` in a transaction, so that a database proxy sends it to the primary server. Other queries may go to a
+    /// replica, which does not have the newest orders yet.
+    pub(crate) async fn read_at_primary<T>(
+        &self,
+        read: impl AsyncFnOnce(&mut Connection, Schema<'_>) -> Result<T, SqlError>,
+    ) -> Result<T, SqlError> {
+        let reading = self.pool.call(async |connection| {
+            let schema = self.schema(connection).await?;
+
+            connection.begin().await?;
+            let result = read(connection, schema).await?;
+            connection.commit().await?;
+            Ok(result)
+        });
+        reading.await
+    }
+}

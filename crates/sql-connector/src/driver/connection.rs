@@ -1,0 +1,132 @@
+//! Connections to a shop's database.
+
+use std::ops::{Deref, DerefMut};
+
+use async_trait::async_trait;
+use finding::Finding;
+use shop_file::{Query, Row, Table, TableName};
+
+use super::dialect::Dialect;
+use super::error::SqlError;
+use super::types::{Account, Executed, FullRead, LockWait, NoWait, ResultColumn, Rollback, ServerInfo};
+
+/// Source of connections to one database.
+#[async_trait]
+pub trait Driver: Send + Sync + 'static {
+    /// Returns host, port and database, for messages.
+    fn address(&self) -> &str;
+
+    /// Returns the name of the database.
+    fn database(&self) -> &str;
+
+    /// Returns a weakness of the connections so far, such as missing encryption.
+    fn warning(&self) -> Option<&Finding>;
+
+    /// Opens a session with the shop's time zone, and with limits on lock waits and idle time.
+    async fn connect(&self) -> Result<Connection, SqlError>;
+}
+
+/// Open session. Dropping it rolls back its transaction.
+#[async_trait]
+pub trait Session: Send + Sync {
+    /// Returns the dialect of the server.
+    fn dialect(&self) -> &'static dyn Dialect;
+
+    /// Returns the statements that can fail instead of waiting for a row.
+    fn no_wait(&self) -> NoWait;
+
+    /// Runs a query.
+    async fn fetch(&mut self, query: &Query) -> Result<Vec<Row>, SqlError>;
+
+    /// Runs statements in order, each at most once. Returns one result per statement, up to the first error.
+    async fn execute(&mut self, queries: &[&Query], wait: LockWait) -> Vec<Result<Executed, SqlError>>;
+
+    /// Returns the warnings of the last statement.
+    async fn warnings(&mut self) -> Result<Vec<String>, SqlError>;
+
+    /// Starts a transaction.
+    async fn begin(&mut self) -> Result<(), SqlError>;
+
+    /// Commits. The error is [uncertain](SqlError::uncertain) unless the server has rolled back.
+    async fn commit(&mut self) -> Result<(), SqlError>;
+
+    /// Rolls back.
+    async fn rollback(&mut self) -> Result<Rollback, SqlError>;
+
+    /// Waits briefly for an advisory lock that the closes of all processes share.
+    async fn lock_closes(&mut self) -> Result<(), SqlError>;
+
+    /// Releases that lock.
+    async fn unlock_closes(&mut self) -> Result<(), SqlError>;
+
+    /// Validates a statement without running it, and returns its result columns.
+    async fn describe(&mut self, query: &Query) -> Result<Vec<ResultColumn>, SqlError>;
+
+    /// Returns the tables that a statement would read in full, without running it or its triggers.
+    async fn full_reads(&mut self, query: &Query) -> Result<Vec<FullRead>, SqlError>;
+
+    /// Reads the definition of a table.
+    async fn table(&mut self, name: &TableName) -> Result<Table, SqlError>;
+
+    /// Reports visible reasons why a change of this table could not be rolled back.
+    async fn transaction_problems(&mut self, name: &TableName) -> Result<Vec<Finding>, SqlError>;
+
+    /// Reads the state of the server.
+    async fn server(&mut self) -> Result<ServerInfo, SqlError>;
+
+    /// Reads the session's user and database.
+    async fn account(&mut self) -> Result<Account, SqlError>;
+
+    /// Checks that the server responds.
+    async fn ping(&mut self) -> Result<(), SqlError>;
+
+    /// Logs out.
+    async fn close(self: Box<Self>) -> Result<(), SqlError>;
+}
+
+/// Session of any driver.
+pub struct Connection(Box<dyn Session>);
+
+impl Connection {
+    /// Wraps a driver's session.
+    pub fn new(session: impl Session + 'static) -> Self {
+        Self(Box::new(session))
+    }
+
+    pub(super) async fn close(self) -> Result<(), SqlError> {
+        self.0.close().await
+    }
+}
+
+impl Deref for Connection {
+    type Target = dyn Session;
+
+    fn deref(&self) -> &Self::Target {
+        &*self.0
+    }
+}
+
+impl DerefMut for Connection {
+    fn deref_mut(&mut self) -> &mut Self::Target {
+        &mut *self.0
+    }
+}
+
+/// Shorthands for running a query.
+#[async_trait]
+pub trait Fetch {
+    /// Returns all rows.
+    async fn rows(&self, connection: &mut Connection) -> Result<Vec<Row>, SqlError>;
+
+    /// Returns the first row. If there is none, all columns of the result are null.
+    async fn row(&self, connection: &mut Connection) -> Result<Row, SqlError> {
+        Ok(self.rows(connection).await?.into_iter().next().unwrap_or(Row(Vec::new())))
+    }
+}
+
+#[async_trait]
+impl Fetch for Query {
+    async fn rows(&self, connection: &mut Connection) -> Result<Vec<Row>, SqlError> {
+        connection.fetch(self).await
+    }
+}

@@ -1,0 +1,92 @@
+//! Arguments and results of a session's methods.
+
+/// Behaviour of a statement that meets a locked row.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LockWait {
+    /// It waits up to the session's limit.
+    Wait,
+    /// It fails immediately, as far as [`NoWait`] allows.
+    Fail,
+}
+
+/// Statements for which a server supports [`LockWait::Fail`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum NoWait {
+    /// Queries and changes.
+    AllStatements,
+    /// Only `select … for update`.
+    Queries,
+    /// None.
+    Unsupported,
+}
+
+/// Result of a change.
+#[derive(Debug, Clone, Copy)]
+pub struct Executed {
+    /// Number of matched rows, even if their values stayed the same.
+    pub matched: u64,
+    /// First ID that the server has generated.
+    pub first_id: Option<u64>,
+}
+
+/// Result of a rollback.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Rollback {
+    /// All changes are undone.
+    Complete,
+    /// Changes remain in a table without transactions.
+    Incomplete,
+}
+
+/// Column of a query's result.
+#[derive(Debug, Clone)]
+pub struct ResultColumn {
+    /// Name in lower case.
+    pub name: String,
+    /// Server's name of the type, for messages.
+    pub type_name: String,
+    /// Class of the type.
+    pub kind: ColumnKind,
+}
+
+/// Class of a column's type.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ColumnKind {
+    /// Integer of any size.
+    Integer,
+    /// Character string.
+    Text,
+    /// Date or time without a zone.
+    LocalTime,
+    /// Point in time, which the server converts to the session's zone.
+    Instant,
+    /// Any other type.
+    Other,
+}
+
+/// Table that a statement reads from its first row to its last.
+#[derive(Debug, Clone)]
+pub struct FullRead {
+    /// Name by which the statement refers to the table.
+    pub alias: String,
+    /// Estimated number of rows.
+    pub rows: i64,
+}
+
+/// Current state of a server.
+#[derive(Debug, Clone)]
+pub struct ServerInfo {
+    /// Version as the server reports it.
+    pub version: String,
+    /// True if the server rejects changes, as a replica does.
+    pub is_read_only: bool,
+}
+
+/// User and database of a session.
+#[derive(Debug, Clone)]
+pub struct Account {
+    /// User whose privileges apply.
+    pub user: String,
+    /// Database of unqualified table names.
+    pub database: String,
+}

@@ -1,0 +1,17 @@
+//! Connector that runs the SQL of a shop file. Start with [`SqlConnector`]: `orders` loads orders, `settle` closes them
+//! and records payments, `search` finds waiting ones, and `check` tests a file. Everything that is specific to one
+//! database is behind the traits in `driver`.
+
+mod check;
+mod database;
+mod driver;
+mod orders;
+mod search;
+mod settle;
+mod sql_connector;
+
+pub use self::driver::{
+    Account, Cause, ColumnKind, Connection, Dialect, Driver, Executed, Fetch, FullRead, LockWait, NoWait, ResultColumn,
+    Rollback, ServerInfo, Session, SqlError,
+};
+pub use self::sql_connector::SqlConnector;

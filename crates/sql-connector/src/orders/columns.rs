@@ -1,0 +1,108 @@
+//! Types of the shop's columns for ID and time of creation, which differ from shop to shop, and the SQL and values that
+//! depend on them.
+
+use connector::ErrorKind;
+use order::OrderId;
+use shop_file::{Query, ShopFile, Statement, Value};
+use time::OffsetDateTime;
+
+use crate::driver::{ColumnKind, Connection, Dialect, SqlError};
+
+/// A shop's tables: the file that describes them, and the types that the server has reported.
+#[derive(Clone, Copy)]
+pub(crate) struct Schema<'a> {
+    pub(crate) file: &'a ShopFile,
+    pub(crate) columns: Columns,
+}
+
+/// Types of the columns by which orders are found and deadlines are computed.
+#[derive(Clone, Copy)]
+pub(crate) struct Columns {
+    pub(crate) has_numeric_ids: bool,
+    created: ColumnKind,
+    dialect: &'static dyn Dialect,
+}
+
+impl Columns {
+    pub(crate) async fn read(connection: &mut Connection, file: &ShopFile) -> Result<Self, SqlError> {
+        let orders = &file.orders;
+        let sql = format!("select {}\n, {}\n from {}", orders.id.text, orders.created.text, orders.table.text);
+        let columns =
+            connection.describe(&Query::new(&sql)).await.map_err(|error| error.at(file, orders.table.line))?;
+        let (id, created) = (&columns[0], &columns[1]);
+
+        if !matches!(id.kind, ColumnKind::Integer | ColumnKind::Text) {
+            let text = format!("the ID has the type {}, but must be an integer or a text", id.type_name);
+            return Err(SqlError::new(ErrorKind::Misconfigured, text).at(file, orders.id.line));
+        }
+        Ok(Self {
+            has_numeric_ids: id.kind == ColumnKind::Integer,
+            created: created.kind,
+            dialect: connection.dialect(),
+        })
+    }
+
+    /// Returns the SQL for the time of creation, as [`Value::instant`] reads it.
+    pub(crate) fn created(self, created: &Statement) -> String {
+        self.dialect.instant(&format!("({}\n)", created.text), self.created)
+    }
+
+    /// Returns the SQL for the last moment that has the local time of creation.
+    pub(crate) fn repeated(self, created: &Statement) -> String {
+        match self.has_local_times() {
+            true => self.dialect.last_occurrence(&format!("({}\n)", created.text)),
+            false => "null".to_owned(),
+        }
+    }
+
+    /// Returns true if the meaning of the time of creation depends on `time_zone`.
+    pub(crate) fn has_local_times(self) -> bool {
+        self.created == ColumnKind::LocalTime
+    }
+
+    /// Adds the condition that an order was created at this time or later. An index on the column serves it.
+    pub(crate) fn add_created_since(self, created: &Statement, since: OffsetDateTime, query: &mut Query) {
+        let created = &created.text;
+        if matches!(self.created, ColumnKind::LocalTime | ColumnKind::Instant) {
+            return self.dialect.add_local_time(since, query.text(&format!("({created}\n) >= ")));
+        }
+
+        // The column may count seconds or milliseconds. Numbers of up to eleven digits are seconds.
+        let seconds = since.unix_timestamp();
+        query.text(&format!("(({created}\n) between ")).values(&[Value::Int(seconds)]);
+        query.text(&format!(" and 99999999999 or ({created}\n) >= "));
+        query.values(&[Value::Int(seconds * 1000)]).text(")");
+    }
+
+    /// Returns the values of these IDs as a list for `in (…)`.
+    pub(crate) fn padded_ids<'a>(self, ids: impl IntoIterator<Item = &'a OrderId>) -> Vec<Value> {
+        padded(ids.into_iter().filter_map(|id| self.id(id)).collect())
+    }
+
+    /// Returns an ID as a value of the column's type, or `None` if no row can have it. For a numeric column, the ID
+    /// must be a plain number, because the server would convert the text `842317abc` and find the row 842317.
+    pub(crate) fn id(self, id: &OrderId) -> Option<Value> {
+        self.parse_id(id.as_str())
+    }
+
+    /// Does the same for a value of the column that need not be a valid order ID.
+    pub(crate) fn parse_id(self, id: &str) -> Option<Value> {
+        if !self.has_numeric_ids {
+            return Some(Value::Text(id.to_owned()));
+        }
+        let number = match id.parse() {
+            Ok(number) => Value::Int(number),
+            Err(_) => Value::Unsigned(id.parse().ok()?),
+        };
+        (number.to_string() == id).then_some(number)
+    }
+}
+
+/// Repeats the last value until the length of the list is a power of two. Each length of `in (…)` needs its own
+/// prepared statement, so this keeps their number small.
+pub(crate) fn padded(mut values: Vec<Value>) -> Vec<Value> {
+    if let Some(last) = values.last().cloned() {
+        values.resize(values.len().next_power_of_two(), last);
+    }
+    values
+}

@@ -1,0 +1,47 @@
+//! Reads the trades of orders, and the payments that the shop has recorded for them.
+
+use std::collections::HashMap;
+
+use connector::Trade;
+use order::OrderId;
+use shop_file::{Query, Value};
+
+use super::columns::Schema;
+use super::load::{LOAD_MAX, trades_of};
+use crate::driver::{Connection, Fetch as _, SqlError};
+
+/// Returns the trades of these orders, and of the orders that share them.
+pub(crate) async fn trades(
+    connection: &mut Connection,
+    Schema { file, columns }: Schema<'_>,
+    ids: &[OrderId],
+) -> Result<Vec<(OrderId, Trade)>, SqlError> {
+    let Some(query) = &file.orders.trades else { return Ok(Vec::new()) };
+
+    let mut trades = Vec::new();
+    for part in ids.chunks(LOAD_MAX) {
+        trades.extend(trades_of(connection, file, query, &columns.padded_ids(part)).await?);
+    }
+    Ok(trades)
+}
+
+/// Returns the value of `paid_with` for those of these existing orders that have one.
+pub(crate) async fn paid_with(
+    connection: &mut Connection,
+    Schema { file, columns }: Schema<'_>,
+    ids: &[OrderId],
+) -> Result<HashMap<OrderId, String>, SqlError> {
+    let Some(paid_with) = &file.orders.paid_with else { return Ok(HashMap::new()) };
+    let (id, table) = (&file.orders.id.text, &file.orders.table.text);
+    let select = format!("select {id}\n, ({}\n) from {table}\n where {id}\n in (", paid_with.text);
+
+    let mut rows = Vec::new();
+    for part in ids.chunks(LOAD_MAX) {
+        let found = Query::new(&select).values(&columns.padded_ids(part)).text(")").rows(connection).await;
+        rows.extend(found.map_err(|error| error.at(file, paid_with.line))?);
+    }
+
+    let rows = rows.into_iter().filter(|row| !matches!(row.at(1), Value::Null));
+    let numbers = rows.filter_map(|row| Some((row.order_id()?, row.at(1).to_key())));
+    Ok(numbers.filter(|(_, number)| !number.is_empty()).collect())
+}

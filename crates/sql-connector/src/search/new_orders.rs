@@ -1,0 +1,214 @@
+//! Polls the shop's table for new orders, for the search in the crate `remote`: by ID if the server generates ascending
+//! IDs, otherwise by time of creation.
+
+use std::ops::Range;
+use std::time::{Duration, Instant};
+
+use connector::FoundOrders;
+use shop_file::{Query, Row, ShopFile, Value};
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
+
+use super::id_gaps::{GAPS_MAX, IdGaps};
+use super::{IDS_MAX, Select, found, is_fault_of_row, select_ids};
+use crate::database::Database;
+use crate::driver::{Connection, Fetch as _, SqlError};
+use crate::orders::{Columns, now, padded, select_orders};
+
+/// Progress of a search for new orders.
+#[derive(Debug, Clone)]
+pub(crate) struct NewOrders {
+    cursor: Cursor,
+    /// Number of polls so far.
+    polls: u32,
+    /// True if the last poll by ID has reached `ORDERS_MAX`.
+    is_full: bool,
+}
+
+/// Position of a search, by the order in which new rows appear.
+#[derive(Debug, Clone)]
+enum Cursor {
+    /// The server generates ascending IDs. An ID appears when its transaction commits, so a later one may come first.
+    /// `skipped` has the IDs below `last` that have not appeared.
+    Ids { last: u64, skipped: IdGaps },
+    /// IDs do not ascend, and rows are found by their time of creation.
+    Times { last: OffsetDateTime },
+}
+
+/// Maximum number of new orders that one poll by ID finds. The next poll finds the others. A poll by time has no limit.
+const ORDERS_MAX: usize = 1000;
+
+/// A skipped ID is sought by every poll for `SOUGHT_OFTEN`, and then by every tenth until `SOUGHT` has passed. After
+/// that it is given up, because a transaction that was rolled back leaves a gap for ever.
+const SOUGHT_OFTEN: Duration = Duration::from_secs(5);
+const SOUGHT: Duration = Duration::from_mins(1);
+
+/// Interval, in polls, of the thorough polls, which also seek the IDs that were skipped more than `SOUGHT_OFTEN` ago.
+const RARELY: u32 = 10;
+
+/// Time that a transaction may take between the time of creation that it writes and its commit.
+const COMMIT_MAX: time::Duration = time::Duration::seconds(5);
+
+/// Maximum time by which a search by time goes back when it continues from a stored position.
+const INTERRUPTION_MAX: time::Duration = time::Duration::hours(1);
+
+impl NewOrders {
+    /// Returns true if new orders are found by their ID, so that a poll reads only the new rows.
+    pub(crate) fn has_ids(&self) -> bool {
+        matches!(self.cursor, Cursor::Ids { .. })
+    }
+
+    /// Returns true if the last poll has found as many orders as it can, so that others may follow.
+    pub(crate) fn has_more(&self) -> bool {
+        self.is_full
+    }
+
+    /// Returns a text from which [`Database::new_orders`] continues the search.
+    pub(crate) fn position(&self) -> String {
+        match &self.cursor {
+            Cursor::Ids { last, skipped } => skipped.span(|_| true).map_or(*last, |gaps| gaps.start - 1).to_string(),
+            Cursor::Times { last } => last.format(&Rfc3339).unwrap_or_default(),
+        }
+    }
+}
+
+impl Database {
+    /// Begins a search for new orders, at the position of an earlier search if there is one.
+    pub(crate) async fn new_orders(&self, position: Option<&str>) -> Result<NewOrders, SqlError> {
+        self.read_orders(async |connection, schema| {
+            let cursor = if schema.columns.has_numeric_ids && self.has_ascending_ids(connection).await? {
+                let highest = highest_id(connection, &self.file).await?;
+                let last =
+                    position.and_then(|position| position.parse().ok()).map_or(highest, |last: u64| last.min(highest));
+                Cursor::Ids { last, skipped: IdGaps::default() }
+            } else {
+                let now = now(connection).await?;
+                let last = position.and_then(|position| OffsetDateTime::parse(position, &Rfc3339).ok());
+                Cursor::Times { last: last.unwrap_or(now).clamp(now - INTERRUPTION_MAX, now) }
+            };
+            Ok(NewOrders { cursor, polls: 0, is_full: false })
+        })
+        .await
+    }
+
+    /// Returns orders that are new since the last poll. Some may be found twice. After an error, the search is where it
+    /// was.
+    pub(crate) async fn find_new(&self, search: &mut NewOrders) -> Result<FoundOrders, SqlError> {
+        let result = self.poll(search, select_orders).await;
+        if is_fault_of_row(&result) { self.poll(search, select_ids).await } else { result }
+    }
+
+    async fn poll(&self, search: &mut NewOrders, select: Select) -> Result<FoundOrders, SqlError> {
+        let mut next = search.clone();
+        next.polls = next.polls.wrapping_add(1);
+        let is_thorough = next.polls.is_multiple_of(RARELY);
+        let rows = self.read_orders(async |connection, schema| {
+            let select_where = select(schema);
+            let rows = match &mut next.cursor {
+                Cursor::Ids { last, skipped } => {
+                    self.rows_by_id(connection, &select_where, (last, skipped), is_thorough).await
+                }
+                Cursor::Times { last } => self.rows_by_time(connection, schema.columns, select_where, last).await,
+            };
+            Ok((rows?, now(connection).await?))
+        });
+        let (rows, now) = rows.await?;
+        next.is_full = next.has_ids() && rows.len() >= ORDERS_MAX;
+        *search = next;
+        let mut orders = FoundOrders { now, waiting: Vec::new(), ended: Vec::new() };
+        for row in &rows {
+            match found(row, &self.file) {
+                Some(order) => orders.waiting.push(order),
+                None if self.file.orders.trades.is_some() => orders.ended.extend(row.order_id()),
+                None => {}
+            }
+        }
+        Ok(orders)
+    }
+
+    /// Returns the rows with IDs above `last`, and those of `skipped` IDs that have appeared meanwhile. Advances
+    /// `last`, and adds the gaps below it to `skipped`. `select_where` is the query up to its condition.
+    async fn rows_by_id(
+        &self,
+        connection: &mut Connection,
+        select_where: &Query,
+        (last, skipped): (&mut u64, &mut IdGaps),
+        is_thorough: bool,
+    ) -> Result<Vec<Row>, SqlError> {
+        let id = &self.file.orders.id.text;
+        let mut query = select_where.clone();
+        query.text(&format!("{id}\n > ")).values(&[id_value(*last)]);
+        let mut rows = query.text(&format!(" order by {id}\n limit {ORDERS_MAX}")).rows(connection).await?;
+
+        skipped.retain(|noticed_at| noticed_at.elapsed() < SOUGHT);
+        if let Some(span) = skipped.span(|noticed_at| is_thorough || noticed_at.elapsed() < SOUGHT_OFTEN) {
+            let present = ids_within(connection, &self.file, span).await?;
+            let late: Vec<Value> = present.into_iter().filter(|id| skipped.fill(*id)).map(id_value).collect();
+            for part in late.chunks(IDS_MAX) {
+                let mut query = select_where.clone();
+                query.text(&format!("{id}\n in (")).values(&padded(part.to_vec())).text(")");
+                rows.extend(query.rows(connection).await?);
+            }
+        }
+
+        for id in rows.iter().filter_map(row_id) {
+            if id > *last {
+                skipped.add(*last + 1..id, Instant::now());
+                *last = id;
+            }
+        }
+        if is_thorough && rows.is_empty() {
+            // `last` moves back if the table was emptied, because `auto_increment` then begins anew.
+            let highest = highest_id(connection, &self.file).await?;
+            if highest < *last {
+                *last = highest;
+                *skipped = IdGaps::default();
+            }
+        }
+        Ok(rows)
+    }
+
+    async fn rows_by_time(
+        &self,
+        connection: &mut Connection,
+        columns: Columns,
+        mut query: Query,
+        last: &mut OffsetDateTime,
+    ) -> Result<Vec<Row>, SqlError> {
+        columns.add_created_since(&self.file.orders.created, *last - COMMIT_MAX, &mut query);
+        let rows = query.rows(connection).await?;
+        // Column 3 is the time of creation. The cursor stops at the present, because a shop may write times of the
+        // future.
+        let newest = rows.iter().filter_map(|row| row.at(3).instant()).max();
+        *last = newest.map_or(*last, |newest| newest.max(*last)).min(now(connection).await?);
+        Ok(rows)
+    }
+}
+
+/// Returns the highest IDs in a range. The query reads only the index, and its size does not depend on the gaps.
+async fn ids_within(connection: &mut Connection, file: &ShopFile, ids: Range<u64>) -> Result<Vec<u64>, SqlError> {
+    let (id, table) = (&file.orders.id.text, &file.orders.table.text);
+    let mut query = Query::new(&format!("select {id}\n from {table}\n where {id}\n between "));
+    query.values(&[id_value(ids.start)]).text(" and ").values(&[id_value(ids.end - 1)]);
+    query.text(&format!(" order by {id}\n desc limit {GAPS_MAX}"));
+
+    Ok(query.rows(connection).await?.iter().filter_map(row_id).collect())
+}
+
+async fn highest_id(connection: &mut Connection, file: &ShopFile) -> Result<u64, SqlError> {
+    let (id, table) = (&file.orders.id.text, &file.orders.table.text);
+    let highest = Query::new(&format!("select {id}\n from {table}\n order by {id}\n desc limit 1"));
+    Ok(row_id(&highest.row(connection).await?).unwrap_or_default())
+}
+
+fn row_id(row: &Row) -> Option<u64> {
+    match row.at(0) {
+        Value::Int(id) => u64::try_from(*id).ok(),
+        Value::Unsigned(id) => Some(*id),
+        _ => None,
+    }
+}
+
+fn id_value(id: u64) -> Value {
+    i64::try_from(id).map_or(Value::Unsigned(id), Value::Int)
+}

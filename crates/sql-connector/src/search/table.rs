@@ -1,0 +1,30 @@
+//! Access to the shop's table of orders for the searches in this folder.
+
+use connector::ErrorKind;
+
+use crate::database::Database;
+use crate::driver::{Connection, SqlError};
+use crate::orders::Schema;
+
+impl Database {
+    /// Returns true if the column of the IDs has `auto_increment`.
+    pub(super) async fn has_ascending_ids(&self, connection: &mut Connection) -> Result<bool, SqlError> {
+        let (Some(table), Some(id)) = (self.file.orders_table(), self.file.orders.id.names().last()) else {
+            return Ok(false);
+        };
+
+        let table = connection.table(table).await?;
+        Ok(table.column(&id.to_lowercase()).is_some_and(|column| column.is_auto_increment))
+    }
+
+    /// Reads the table of orders. Errors name its line in the file.
+    pub(super) async fn read_orders<T>(
+        &self,
+        read: impl AsyncFnOnce(&mut Connection, Schema<'_>) -> Result<T, SqlError>,
+    ) -> Result<T, SqlError> {
+        self.read_at_primary(read).await.map_err(|error| match error.kind {
+            ErrorKind::Unreachable => error,
+            _ => error.within(&self.file.place(self.file.orders.table.line)),
+        })
+    }
+}

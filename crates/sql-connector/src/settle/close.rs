@@ -1,0 +1,205 @@
+//! Closes a batch of orders in small transactions (parts), by ascending ID. A failed part is divided until the orders
+//! at fault are isolated.
+
+use std::collections::{HashMap, VecDeque};
+use std::time::{Duration, Instant};
+
+use connector::{ErrorKind, NoVerdict, Outcome, Verdicts};
+use order::OrderId;
+use time::OffsetDateTime;
+
+use super::transaction::{Closer, Committed, DueGroup, TRANSACTION_ORDERS_MAX};
+use crate::driver::SqlError;
+
+/// Time from which a failed part is not divided further. Its orders count as locked, so that they are retried later.
+const DIVIDING_MAX: Duration = Duration::from_secs(10);
+
+/// Time from which no further transaction starts. After 30 s, other processes assume that the call has ended.
+const CALL_MAX: Duration = Duration::from_secs(20);
+
+/// Number of failures after which a call ends if no order was closed.
+const FAILURES_MAX: usize = 4;
+
+/// Groups of one transaction.
+type Part = Vec<DueGroup>;
+
+/// Progress of one call.
+struct Batch {
+    started: Instant,
+    /// Last time that the database has reported, and when. Until a part succeeds, it is this machine's time.
+    clock: (OffsetDateTime, Instant),
+    untried: VecDeque<Part>,
+    failed: Vec<(Part, SqlError)>,
+    has_closed: bool,
+    verdicts: Verdicts<Outcome>,
+}
+
+impl Closer {
+    /// Implements [`connector::Connector::close`].
+    pub(crate) async fn close(
+        &self,
+        orders: &[(OrderId, String)],
+    ) -> Result<(OffsetDateTime, Verdicts<Outcome>), SqlError> {
+        let mut batch = Batch::new(orders);
+
+        while let Some(part) = batch.untried.pop_front() {
+            match self.transact(&part).await {
+                Ok(committed) => batch.add_commit(committed),
+                Err(error) if error.is_about_orders() => {
+                    if let Some(row) = error.blame.held_row.clone() {
+                        self.held_rows.add(row, Instant::now());
+                    }
+                    batch.add_failure(part, error)?;
+                }
+                Err(error) => batch.abort(&part, error)?,
+            }
+
+            if batch.started.elapsed() > CALL_MAX {
+                batch.skip_untried(&Outcome::Later("the orders before it took too long".to_owned()));
+            }
+        }
+        Ok(batch.finish())
+    }
+}
+
+impl Batch {
+    fn new(orders: &[(OrderId, String)]) -> Self {
+        Self {
+            started: Instant::now(),
+            clock: (OffsetDateTime::now_utc(), Instant::now()),
+            untried: parts(orders).into(),
+            failed: Vec::new(),
+            has_closed: false,
+            verdicts: Verdicts::new(),
+        }
+    }
+
+    fn add_commit(&mut self, Committed { now, read_at, closed, changed, postponed }: Committed) {
+        self.clock = (now, read_at);
+        self.record(&closed, &Ok(Outcome::Done(None)));
+        self.record(&changed, &Ok(Outcome::Changed));
+        self.try_next(postponed);
+
+        if !self.has_closed && !closed.is_empty() {
+            self.has_closed = true;
+            // The earlier failures are retried, because the database may have caused them and works now.
+            self.untried.extend(self.failed.drain(..).map(|(part, _)| part));
+        }
+    }
+
+    /// Separates the groups at fault from those that are tried again.
+    fn add_failure(&mut self, mut part: Part, error: SqlError) -> Result<(), SqlError> {
+        let is_blamed = |group: &DueGroup| group.ids.iter().any(|id| error.blame.orders.contains(id));
+        let blamed = part.iter().position(is_blamed);
+        let cut = match blamed {
+            // An earlier order that fails too may be the cause, so a rejection counts only for the first of a part.
+            Some(position) if error.kind == ErrorKind::Refused => position,
+            None if self.started.elapsed() < DIVIDING_MAX => part.len() / 2,
+            _ => 0,
+        };
+
+        if cut > 0 {
+            self.try_next(part.split_off(cut));
+            self.try_next(part);
+        } else {
+            let (at_fault, others) = part.into_iter().partition(|group| blamed.is_none() || is_blamed(group));
+            self.try_next(others);
+            self.failed.push((at_fault, error));
+        }
+
+        // As long as no order has closed, the file or the database may be at fault, so no order is blamed.
+        let gives_up = !self.has_closed && (self.untried.is_empty() || self.failed.len() >= FAILURES_MAX);
+        self.failed.pop_if(|_| gives_up).map_or(Ok(()), |(_, error)| Err(error))
+    }
+
+    /// Ends the call because the database is unreachable or misconfigured. Orders that are certainly still open count
+    /// as changed, which makes the caller load them again.
+    fn abort(&mut self, part: &Part, error: SqlError) -> Result<(), SqlError> {
+        if self.verdicts.is_empty() && !error.blame.is_uncertain {
+            return Err(error);
+        }
+
+        let verdict = if error.blame.is_uncertain { Err(NoVerdict::Unanswered) } else { Ok(Outcome::Changed) };
+        self.record(part, &verdict);
+        self.skip_untried(&Outcome::Changed);
+        Ok(())
+    }
+
+    fn finish(mut self) -> (OffsetDateTime, Verdicts<Outcome>) {
+        for (part, error) in std::mem::take(&mut self.failed) {
+            let outcome = match error.kind {
+                ErrorKind::Refused if part.len() == 1 && self.has_closed => Outcome::Refused(error.text),
+                _ => Outcome::Locked(error.text),
+            };
+            self.record(&part, &Ok(outcome));
+        }
+
+        let (now, read_at) = self.clock;
+        (now + read_at.elapsed(), self.verdicts)
+    }
+
+    fn try_next(&mut self, part: Part) {
+        if !part.is_empty() {
+            self.untried.push_front(part);
+        }
+    }
+
+    fn skip_untried(&mut self, outcome: &Outcome) {
+        while let Some(part) = self.untried.pop_front() {
+            self.record(&part, &Ok(outcome.clone()));
+        }
+    }
+
+    fn record(&mut self, part: &Part, verdict: &Result<Outcome, NoVerdict>) {
+        self.verdicts.extend(part.iter().flat_map(|group| &group.ids).map(|id| (id.clone(), verdict.clone())));
+    }
+}
+
+/// Divides orders into transactions. Orders with the same revision share their trades, and stay together.
+fn parts(orders: &[(OrderId, String)]) -> Vec<Part> {
+    let mut by_revision: HashMap<&String, Vec<OrderId>> = HashMap::new();
+    for (id, revision) in orders {
+        by_revision.entry(revision).or_default().push(id.clone());
+    }
+
+    let mut groups: Vec<_> = by_revision.into_iter().collect();
+    // Comparing the length first puts 9 before 10.
+    groups.sort_by_cached_key(|(_, ids)| ids.iter().map(|id| (id.as_str().len(), id.clone())).min());
+
+    let mut parts: Vec<Part> = Vec::new();
+    let mut size = 0;
+    for (revision, ids) in groups {
+        let group = DueGroup { revision: revision.clone(), ids };
+        size += group.ids.len();
+        match parts.last_mut() {
+            Some(part) if size <= TRANSACTION_ORDERS_MAX => part.push(group),
+            _ => {
+                size = group.ids.len();
+                parts.push(vec![group]);
+            }
+        }
+    }
+    parts
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn orders_with_a_common_trade_are_in_one_transaction() {
+        let order =
+            |number: usize, revision: usize| (OrderId::new(&number.to_string()).unwrap(), format!("{revision:03}"));
+        let orders: Vec<_> = (0..40).map(|number| order(number, number / 4)).collect();
+        let sizes = |orders: &[(OrderId, String)]| -> Vec<usize> {
+            parts(orders).iter().map(|part| part.iter().map(|group| group.ids.len()).sum()).collect()
+        };
+        assert_eq!(sizes(&orders), [32, 8]);
+        assert_eq!(sizes(&(0..35).map(|number| order(number, number / 5)).collect::<Vec<_>>()), [30, 5]);
+        assert_eq!(
+            sizes(&(0..40).map(|number| order(number, 0)).collect::<Vec<_>>()),
+            [40],
+            "a large group stays whole"
+        );
+    }
+}

@@ -1,0 +1,61 @@
+//! Inputs of the runner.
+
+use async_trait::async_trait;
+use shop_file::{Catalog, Operation, Parameters, Plan, Query, Row, Settlement, Statement};
+
+use super::held_rows::HeldRows;
+use super::locking::Locking;
+use crate::driver::{Connection, Executed, SqlError};
+use crate::orders::Schema;
+
+/// One attempt at a close or payment.
+#[derive(Clone, Copy)]
+pub(crate) struct Job<'a> {
+    pub(crate) schema: Schema<'a>,
+    pub(crate) settlement: &'a Settlement,
+    pub(crate) plan: &'a Plan,
+    pub(crate) catalog: &'a Catalog,
+    /// Further parameters, if a payment is recorded.
+    pub(crate) payment: Option<&'a Row>,
+    pub(crate) locking: &'a Locking,
+    pub(crate) held_rows: &'a HeldRows,
+}
+
+impl Job<'_> {
+    /// Adds the file and line of an operation to its error.
+    pub(super) fn locate(&self, error: SqlError, operation: Operation) -> SqlError {
+        error.at(self.schema.file, operation.statement(self.settlement).line)
+    }
+}
+
+/// Hooks by which a trial follows the runner. They may read, or stop the run with an error.
+#[async_trait]
+pub(crate) trait Observer: Send + Sync {
+    /// Notes that a query has returned rows.
+    fn found_rows(&mut self, statement: &Statement);
+
+    /// Inspects a change before its rows are locked.
+    async fn approve(
+        &mut self,
+        connection: &mut Connection,
+        statement: &Statement,
+        query: &Query,
+    ) -> Result<(), SqlError>;
+
+    /// Runs before a change.
+    async fn before(
+        &mut self,
+        connection: &mut Connection,
+        statement: &Statement,
+        parameters: Parameters<'_>,
+    ) -> Result<(), SqlError>;
+
+    /// Runs after a successful change.
+    async fn after(
+        &mut self,
+        connection: &mut Connection,
+        statement: &Statement,
+        parameters: Parameters<'_>,
+        executed: Executed,
+    ) -> Result<(), SqlError>;
+}

@@ -1,0 +1,22 @@
+//! Closes orders and records payments. `close` divides orders into transactions, `transaction` runs one of them, and
+//! `runner` executes the file's statements, for workers and `overdue shop check` alike.
+
+mod close;
+mod held_rows;
+mod job;
+mod locking;
+mod payment;
+mod plans;
+mod row_locks;
+mod runner;
+mod sender;
+mod transaction;
+mod turns;
+mod write;
+
+pub(crate) use self::held_rows::HeldRows;
+pub(crate) use self::job::{Job, Observer};
+pub(crate) use self::locking::Locking;
+pub(crate) use self::payment::{payment_parameters, record_payment};
+pub(crate) use self::runner::run;
+pub(crate) use self::transaction::{Closer, TRANSACTION_ORDERS_MAX};

@@ -1,0 +1,51 @@
+//! Cache of the plan for closes. It expires, because the shop may add a trigger while Overdue runs.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use shop_file::{Catalog, Plan, Reason, Stage};
+use tokio::sync::Mutex;
+
+use crate::database::Database;
+use crate::driver::{Connection, SqlError};
+
+/// Time after which the definitions of the tables are read again.
+const AGE_MAX: Duration = Duration::from_secs(1);
+
+#[derive(Default)]
+pub(super) struct PlanCache(Mutex<Option<Arc<CurrentPlan>>>);
+
+/// Plan with the definitions on which it is based.
+pub(super) struct CurrentPlan {
+    pub(super) plan: Plan,
+    pub(super) catalog: Catalog,
+    read_at: Instant,
+}
+
+impl PlanCache {
+    pub(super) async fn get(
+        &self,
+        database: &Database,
+        connection: &mut Connection,
+    ) -> Result<Arc<CurrentPlan>, SqlError> {
+        let mut cached = self.0.lock().await;
+        if let Some(current) = cached.as_ref().filter(|current| current.read_at.elapsed() < AGE_MAX) {
+            return Ok(Arc::clone(current));
+        }
+
+        let catalog = database.catalog(connection).await?;
+        let plan = Plan::batched(&database.file.close, &catalog);
+
+        let previous = cached.as_ref().and_then(|current| obstacle(&current.plan));
+        if let Some(reason) = obstacle(&plan).filter(|reason| Some(*reason) != previous) {
+            tracing::info!(%reason, "no statement of the shop file is batched; `overdue shop check` has details");
+        }
+        Ok(Arc::clone(cached.insert(Arc::new(CurrentPlan { plan, catalog, read_at: Instant::now() }))))
+    }
+}
+
+/// Returns the reason why a plan batches nothing.
+fn obstacle(plan: &Plan) -> Option<&Reason> {
+    let [Stage::PerOrder { reason, .. }] = &plan.stages[..] else { return None };
+    Some(reason)
+}

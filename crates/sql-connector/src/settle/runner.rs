@@ -1,0 +1,184 @@
+//! Runs a plan for orders that the transaction has locked. Workers, the watch and `overdue shop check` all execute the
+//! file's statements through [`run`].
+
+use std::ops::Range;
+use std::time::{Duration, Instant};
+
+use connector::ErrorKind;
+use order::OrderId;
+use shop_file::{KeyedUpdate, ORDER_ID, Operation, Row, Stage, Value};
+
+use super::job::{Job, Observer};
+use super::sender::Sender;
+use super::write::{Input, Write, lock_order};
+use crate::driver::{Connection, NoWait, SqlError};
+use crate::orders::padded;
+
+/// Time after which a stage that runs order by order leaves the remaining groups to another transaction, because
+/// customers wait for the rows that it has locked.
+const STAGE_MAX: Duration = Duration::from_millis(100);
+
+/// Settles groups of orders in the given sequence, and returns how many: all, unless the statements are slow. The
+/// caller ends the transaction.
+pub(crate) async fn run<'a>(
+    connection: &'a mut Connection,
+    job: Job<'a>,
+    groups: &'a [Vec<OrderId>],
+    observer: Option<&'a mut dyn Observer>,
+) -> Result<usize, SqlError> {
+    let mut orders = Vec::new();
+    for (group, ids) in groups.iter().enumerate() {
+        orders.extend(ids.iter().filter_map(|id| Order::new(job, id, group)));
+    }
+    orders.sort_by(|one, other| one.group.cmp(&other.group).then_with(|| one.key.compare(&other.key)));
+    if orders.is_empty() {
+        return Ok(0);
+    }
+
+    let mut runner = Runner { job, orders, sender: Sender::new(connection, job, observer) };
+    for stage in &job.plan.stages {
+        let all = 0..runner.orders.len();
+        match stage {
+            Stage::Batched(operation) => runner.perform(*operation, all, None).await?,
+            Stage::Combined(operation, update) => runner.perform(*operation, all, Some(update)).await?,
+            Stage::PerOrder { operations, .. } => runner.perform_per_order(operations).await?,
+        }
+    }
+    Ok(runner.orders.last().map_or(0, |order| order.group + 1))
+}
+
+struct Runner<'a> {
+    job: Job<'a>,
+    orders: Vec<Order<'a>>,
+    sender: Sender<'a>,
+}
+
+struct Order<'a> {
+    id: &'a OrderId,
+    /// ID in the type of its column.
+    key: Value,
+    /// Index of the group.
+    group: usize,
+    /// Rows by step.
+    rows: Vec<Vec<Row>>,
+}
+
+impl<'a> Order<'a> {
+    fn new(job: Job<'_>, id: &'a OrderId, group: usize) -> Option<Self> {
+        let key = job.schema.columns.id(id)?;
+        let rows = job.settlement.steps.iter().map(|step| match step.rows {
+            Some(_) => Vec::new(),
+            None => vec![Row(vec![(ORDER_ID.to_owned(), key.clone())])],
+        });
+
+        Some(Self { id, group, rows: rows.collect(), key })
+    }
+}
+
+impl Runner<'_> {
+    async fn perform_per_order(&mut self, operations: &[Operation]) -> Result<(), SqlError> {
+        // Orders can be left out only as long as no earlier stage has changed them.
+        let may_stop = operations[0] <= Operation::Set;
+        // A server that can only wait would lock the rows of further orders out of order, and deadlock customers.
+        let must_stop = operations.contains(&Operation::Set) && self.sender.connection.no_wait() == NoWait::Unsupported;
+        let started = Instant::now();
+
+        for position in 0..self.orders.len() {
+            let starts_group = position > 0 && !self.is_sibling(position);
+            if starts_group && may_stop && (must_stop || started.elapsed() > STAGE_MAX) {
+                self.orders.truncate(position);
+                break;
+            }
+
+            for operation in operations {
+                self.perform(*operation, position..position + 1, None).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns true if the order belongs to the same group as the one before it.
+    fn is_sibling(&self, position: usize) -> bool {
+        position > 0 && self.orders[position].group == self.orders[position - 1].group
+    }
+
+    async fn perform(
+        &mut self,
+        operation: Operation,
+        orders: Range<usize>,
+        update: Option<&KeyedUpdate>,
+    ) -> Result<(), SqlError> {
+        let job = self.job;
+        let keys = self.orders[orders.clone()].iter().map(|order| order.key.clone()).collect();
+
+        let result = match operation {
+            Operation::Rows { step } => {
+                let rows = self.sender.query(operation, &padded(keys)).await?;
+                distribute(rows, step, &mut self.orders[orders])
+            }
+            Operation::Set => {
+                let set = if self.is_sibling(orders.start) { &job.settlement.set_sibling } else { &job.settlement.set };
+                self.sender.queue.push(Write::set(job, set, keys)?);
+                Ok(())
+            }
+            Operation::Change { step, change } => self.queue_change(step, change, orders, update),
+            Operation::Verify => reject_unsettled(&self.sender.query(operation, &padded(keys)).await?, job),
+        };
+        result.map_err(|error| job.locate(error, operation))
+    }
+
+    fn queue_change(
+        &mut self,
+        step: usize,
+        change: usize,
+        orders: Range<usize>,
+        update: Option<&KeyedUpdate>,
+    ) -> Result<(), SqlError> {
+        let operation = Operation::Change { step, change };
+        let change = &self.job.settlement.steps[step].changes[change];
+
+        let mut writes = Vec::new();
+        for order in &self.orders[orders] {
+            let mut rows = order.rows[step].clone();
+            rows.sort_by(|one, other| lock_order(change, one, other));
+
+            for mut row in rows {
+                row.0.extend(self.job.payment.iter().flat_map(|payment| payment.0.clone()));
+                writes.push(Write::single(operation, change, Input { order: order.id, row })?);
+            }
+        }
+
+        let hint = self.sender.connection.dialect().primary_key_hint();
+        let update = update.filter(|_| self.job.locking.may_combine());
+        let combined = update.and_then(|update| Write::combine(&writes, update, hint));
+        self.sender.queue.extend(combined.filter(|combined| combined.len() < writes.len()).unwrap_or(writes));
+        Ok(())
+    }
+}
+
+/// Assigns the rows of a step to their orders. The ID must match exactly: a case-insensitive collation may return `A1`
+/// for `a1`, and ignoring that row would lose its stock.
+fn distribute(rows: Vec<Row>, step: usize, orders: &mut [Order<'_>]) -> Result<(), SqlError> {
+    for row in rows {
+        let Some(id) = row.get(ORDER_ID).map(Value::to_key) else {
+            let text = format!("the query must return a column {ORDER_ID} with the order of each row");
+            return Err(SqlError::new(ErrorKind::Misconfigured, text));
+        };
+        let Some(order) = orders.iter_mut().find(|order| order.id.as_str() == id) else {
+            let text = format!("the query returned a row with the {ORDER_ID} {id}, which is not among `:orders`");
+            return Err(SqlError::new(ErrorKind::Refused, text));
+        };
+
+        order.rows[step].push(row);
+    }
+    Ok(())
+}
+
+/// Fails if the verification has found an order. One that still meets `waiting` would close again and again, and a
+/// closed one that meets `paid` would be shipped.
+fn reject_unsettled(rows: &[Row], job: Job<'_>) -> Result<(), SqlError> {
+    let Some(row) = rows.first() else { return Ok(()) };
+
+    let advice = "`set` must change that, or `waiting` matches orders that have ended";
+    Err(SqlError::new(ErrorKind::Refused, format!("order {} {}: {advice}", row.at(0), job.settlement.mistake)))
+}

@@ -1,0 +1,121 @@
+//! Sends the runner's statements. Changes are queued until a query needs their result, so that they share round trips
+//! while customers wait for their rows.
+
+use connector::ErrorKind;
+use shop_file::{Operation, Row, Value};
+
+use super::job::{Job, Observer};
+use super::row_locks::{RowLocks, Target, await_conflict};
+use super::write::Write;
+use crate::driver::{Cause, Connection, Executed, LockWait, SqlError};
+
+/// Open transaction with its queued changes.
+pub(super) struct Sender<'a> {
+    pub(super) connection: &'a mut Connection,
+    pub(super) queue: Vec<Write<'a>>,
+    job: Job<'a>,
+    observer: Option<&'a mut dyn Observer>,
+    /// True once the transaction may hold rows other than its orders.
+    has_locks: bool,
+}
+
+impl<'a> Sender<'a> {
+    pub(super) fn new(connection: &'a mut Connection, job: Job<'a>, observer: Option<&'a mut dyn Observer>) -> Self {
+        Self { connection, queue: Vec::new(), job, observer, has_locks: false }
+    }
+
+    /// Runs the queued changes, and then a query of the file for these orders.
+    pub(super) async fn query(&mut self, operation: Operation, orders: &[Value]) -> Result<Vec<Row>, SqlError> {
+        self.flush().await?;
+
+        let statement = operation.statement(self.job.settlement);
+        let mut query = statement.for_orders(orders).map_err(SqlError::missing_parameter)?;
+        let mut wait = LockWait::Wait;
+        if statement.is_for_update() && self.start_locking().await? && self.job.locking.wait() == LockWait::Fail {
+            query.text(self.connection.dialect().nowait());
+            wait = LockWait::Fail;
+        }
+
+        let rows = self.connection.fetch(&query).await.map_err(|mut error| {
+            error.blame.is_conflict = wait == LockWait::Fail && error.is_locked();
+            self.job.locate(error, operation)
+        })?;
+        if let Some(observer) = self.observer.as_mut().filter(|_| !rows.is_empty()) {
+            observer.found_rows(statement);
+        }
+        Ok(rows)
+    }
+
+    /// Prepares for a statement that locks rows. Returns true if the transaction may hold some already.
+    async fn start_locking(&mut self) -> Result<bool, SqlError> {
+        let had_locks = std::mem::replace(&mut self.has_locks, true);
+        Ok(had_locks || await_conflict(self.connection, self.job).await?)
+    }
+
+    async fn flush(&mut self) -> Result<(), SqlError> {
+        let writes = std::mem::take(&mut self.queue);
+        if writes.is_empty() {
+            return Ok(());
+        }
+        if let Some(observer) = &mut self.observer {
+            for write in &writes {
+                let approved = observer.approve(self.connection, &write.change.statement, &write.query).await;
+                approved.map_err(|error| self.job.locate(error, write.operation))?;
+            }
+        }
+
+        let locks = RowLocks::new(self.job, self.connection.dialect(), &writes);
+        let has_locks = self.start_locking().await?;
+        locks.acquire(self.connection, has_locks).await?;
+
+        // An observer reads between the statements, unless that would change their meaning.
+        let is_observed = self.observer.is_some();
+        let runs: Vec<_> =
+            writes.chunk_by(|_, next| !is_observed || next.change.statement.depends_on_previous()).collect();
+        for run in runs {
+            self.execute(run, &locks).await?;
+        }
+        Ok(())
+    }
+
+    async fn execute(&mut self, writes: &[Write<'_>], locks: &RowLocks<'_>) -> Result<(), SqlError> {
+        if let Some(observer) = &mut self.observer {
+            for write in writes {
+                observer.before(self.connection, &write.change.statement, write.parameters(self.job)).await?;
+            }
+        }
+
+        let queries: Vec<_> = writes.iter().map(|write| &write.query).collect();
+        let results = self.connection.execute(&queries, self.job.locking.wait()).await;
+
+        for (write, result) in writes.iter().zip(results) {
+            let executed = match result.and_then(|done: Executed| write.check_matched(done.matched).map(|()| done)) {
+                Ok(executed) => executed,
+                Err(error) => return Err(self.attribute(error, write, locks).await),
+            };
+            if let Some(observer) = &mut self.observer {
+                observer.after(self.connection, &write.change.statement, write.parameters(self.job), executed).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Determines which orders a failed change concerns.
+    async fn attribute(&mut self, mut error: SqlError, write: &Write<'_>, locks: &RowLocks<'_>) -> SqlError {
+        // If the server can explain the statement, the missing column or privilege is a trigger's, which may fail for
+        // single orders only.
+        let is_invalid = error.kind == ErrorKind::Misconfigured && error.cause != Cause::Client;
+        if is_invalid && self.connection.full_reads(&write.query).await.is_ok() {
+            error.kind = ErrorKind::Refused;
+        }
+
+        let wait = self.job.locking.wait();
+        error.blame.is_conflict = match &write.inputs[..] {
+            [] => wait == LockWait::Fail && error.is_locked(),
+            [input] => return locks.blame(error, Target { write, input }, wait),
+            // A restart with a statement per row shows which row of a combined update is at fault.
+            _ => error.is_about_orders(),
+        };
+        self.job.locate(error, write.operation)
+    }
+}

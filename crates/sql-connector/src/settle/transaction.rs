@@ -1,0 +1,148 @@
+//! Closes some orders in one transaction, and restarts it after conflicts and deadlocks.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use connector::{ErrorKind, OrderLookup};
+use order::{OrderId, OrderStatus};
+use time::OffsetDateTime;
+
+use super::held_rows::HeldRows;
+use super::job::Job;
+use super::locking::Locking;
+use super::plans::PlanCache;
+use super::runner::run;
+use super::turns::Turns;
+use crate::database::Database;
+use crate::driver::{Connection, Rollback, SqlError};
+use crate::orders::{Group, lock_orders, read};
+
+/// Maximum number of orders per transaction. A larger one would keep customers waiting for its locks.
+pub(crate) const TRANSACTION_ORDERS_MAX: usize = 32;
+
+/// Retries after a deadlock, and the pause before each.
+const BUSY_RETRIES: u32 = 3;
+const BUSY_PAUSE: Duration = Duration::from_millis(20);
+
+/// State that the closes of a process share.
+pub(crate) struct Closer {
+    database: Arc<Database>,
+    plans: PlanCache,
+    pub(super) held_rows: HeldRows,
+    turns: Turns,
+}
+
+/// Orders that close together or not at all, with the revision at which they were loaded.
+#[derive(Debug, Clone)]
+pub(super) struct DueGroup {
+    pub(super) revision: String,
+    pub(super) ids: Vec<OrderId>,
+}
+
+/// Result of a transaction.
+pub(super) struct Committed {
+    /// Time of the database at `read_at`.
+    pub(super) now: OffsetDateTime,
+    pub(super) read_at: Instant,
+    pub(super) closed: Vec<DueGroup>,
+    /// Groups that have changed since they were loaded.
+    pub(super) changed: Vec<DueGroup>,
+    /// Groups that are left to the next transaction.
+    pub(super) postponed: Vec<DueGroup>,
+}
+
+impl Closer {
+    pub(crate) fn new(database: Arc<Database>) -> Self {
+        Self { database, plans: PlanCache::default(), held_rows: HeldRows::default(), turns: Turns::default() }
+    }
+
+    pub(super) async fn transact(&self, groups: &[DueGroup]) -> Result<Committed, SqlError> {
+        let mut locking = Locking::default();
+        let mut retries = 0;
+
+        loop {
+            let turn = self.turns.next().await;
+            let attempt = self.database.pool.call(async |connection| self.attempt(connection, groups, &locking).await);
+            let result = attempt.await.flatten();
+            drop(turn);
+
+            match result {
+                Err(conflict) if conflict.blame.is_conflict => {
+                    self.turns.note_conflict();
+                    if !locking.restart_after(&conflict, groups.len()) {
+                        // An error that blames no order makes the caller divide the groups into halves.
+                        return Err(SqlError { blame: Box::default(), ..conflict });
+                    }
+                }
+                Err(error) if error.kind == ErrorKind::Busy && retries < BUSY_RETRIES => {
+                    retries += 1;
+                    tokio::time::sleep(BUSY_PAUSE * retries).await;
+                }
+                result => return result,
+            }
+        }
+    }
+
+    /// Runs the transaction once. After an inner error it is rolled back, and the connection remains usable.
+    async fn attempt(
+        &self,
+        connection: &mut Connection,
+        groups: &[DueGroup],
+        locking: &Locking,
+    ) -> Result<Result<Committed, SqlError>, SqlError> {
+        let schema = self.database.schema(connection).await?;
+        let current = self.plans.get(&self.database, connection).await?;
+        let job = Job {
+            schema,
+            settlement: &schema.file.close,
+            plan: &current.plan,
+            catalog: &current.catalog,
+            payment: None,
+            locking,
+            held_rows: &self.held_rows,
+        };
+
+        let has_turn = self.turns.next_shared(connection).await;
+        connection.begin().await?;
+        let result = close_unchanged(connection, job, groups).await;
+
+        match result {
+            Ok(_) => connection.commit().await?,
+            Err(error) if !error.is_about_orders() => return Err(error),
+            Err(_) => {
+                if connection.rollback().await? == Rollback::Incomplete {
+                    tracing::warn!("a close was rolled back, but changes remain in a table without transactions");
+                }
+            }
+        }
+        if has_turn {
+            Turns::end_shared(connection).await;
+        }
+        Ok(result)
+    }
+}
+
+/// Locks the orders, and closes the groups that still have their revision.
+async fn close_unchanged(
+    connection: &mut Connection,
+    job: Job<'_>,
+    groups: &[DueGroup],
+) -> Result<Committed, SqlError> {
+    let ids: Vec<OrderId> = groups.iter().flat_map(|group| group.ids.clone()).collect();
+    lock_orders(connection, job.schema.file, &job.schema.columns.padded_ids(&ids)).await?;
+    let snapshot = read(connection, job.schema, &ids).await?;
+    let read_at = Instant::now();
+
+    let orders = snapshot.orders();
+    let is_unchanged = |id: &OrderId, revision: &str| match orders.get(id) {
+        Some(OrderLookup::Order(order)) => order.status == OrderStatus::Pending && order.revision == revision,
+        _ => false,
+    };
+    let (mut closed, changed): (Vec<_>, Vec<_>) = groups.iter().cloned().partition(|DueGroup { revision, ids }| {
+        ids.iter().all(|id| is_unchanged(id, revision)) && Group::orders(revision).len() == ids.len()
+    });
+
+    let ready: Vec<Vec<OrderId>> = closed.iter().map(|group| group.ids.clone()).collect();
+    let postponed = closed.split_off(run(connection, job, &ready, None).await?);
+    Ok(Committed { now: snapshot.now, read_at, closed, changed, postponed })
+}

@@ -1,0 +1,148 @@
+//! Implementation of the connector interface.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use connector::{
+    Connector, ConnectorError, FoundOrders, MissedPayment, OrderFeed, OrderLookup, Outcome, Profile, Report, TablePart,
+    Trade, Verdicts,
+};
+use finding::Finding;
+use order::OrderId;
+use shop_file::{PaymentRecord, ShopFile, TimeZone};
+use time::{Duration, OffsetDateTime};
+
+use crate::database::Database;
+use crate::driver::Driver;
+use crate::orders::{Group, paid_with, read, trades};
+use crate::search::NewOrders;
+use crate::settle::{Closer, record_payment};
+
+/// Connector for the orders that a shop file describes.
+pub struct SqlConnector {
+    profile: Profile,
+    database: Arc<Database>,
+    closer: Closer,
+}
+
+impl SqlConnector {
+    /// Returns a connector, which connects when it is first used.
+    pub fn new(file: ShopFile, driver: impl Driver) -> Self {
+        let profile = profile(&file, &driver);
+        let database = Arc::new(Database::new(file, Box::new(driver)));
+
+        Self { profile, closer: Closer::new(Arc::clone(&database)), database }
+    }
+}
+
+fn profile(file: &ShopFile, driver: &impl Driver) -> Profile {
+    let orders = &file.orders;
+    let table = orders.table.text.replace('`', "");
+    let zone = file.time_zone.as_ref().map_or("", TimeZone::as_str);
+
+    Profile {
+        address: driver.address().to_owned(),
+        table: if table.contains('.') { table } else { format!("{}.{table}", driver.database()) },
+        own_timeout: file.own_timeout.clone(),
+        has_trades: orders.trades.is_some(),
+        unqueried_gateways: orders.unqueried_gateways.clone(),
+        records_payments: matches!(file.payment, PaymentRecord::Statements(_)),
+        payment_service: match &file.payment {
+            PaymentRecord::Service(url) => Some(url.clone()),
+            PaymentRecord::Event | PaymentRecord::Statements(_) => None,
+        },
+        backdates: orders.is_backdated,
+        clock_settings: format!("time_zone={zone} backdated={} created={}", orders.is_backdated, orders.created.text),
+    }
+}
+
+#[async_trait]
+impl Connector for SqlConnector {
+    fn profile(&self) -> &Profile {
+        &self.profile
+    }
+
+    async fn ready(&self) -> Result<OffsetDateTime, ConnectorError> {
+        Ok(self.database.ready().await?)
+    }
+
+    async fn load(&self, ids: &[OrderId]) -> Result<(OffsetDateTime, HashMap<OrderId, OrderLookup>), ConnectorError> {
+        let snapshot =
+            self.database.read_at_primary(async |connection, schema| read(connection, schema, ids).await).await?;
+        Ok((snapshot.now, snapshot.orders()))
+    }
+
+    async fn trades(&self, ids: &[OrderId]) -> Result<Vec<(OrderId, Trade)>, ConnectorError> {
+        Ok(self.database.read_at_primary(async |connection, schema| trades(connection, schema, ids).await).await?)
+    }
+
+    async fn paid_with(&self, ids: &[OrderId]) -> Result<HashMap<OrderId, String>, ConnectorError> {
+        Ok(self.database.read_at_primary(async |connection, schema| paid_with(connection, schema, ids).await).await?)
+    }
+
+    fn group(&self, revision: &str) -> Vec<OrderId> {
+        Group::orders(revision)
+    }
+
+    async fn close(&self, orders: &[(OrderId, String)]) -> Result<(OffsetDateTime, Verdicts<Outcome>), ConnectorError> {
+        Ok(self.closer.close(orders).await?)
+    }
+
+    async fn record_payment(&self, payment: &MissedPayment) -> Result<Vec<OrderId>, ConnectorError> {
+        Ok(record_payment(&self.database, payment).await?)
+    }
+
+    async fn new_orders(&self, position: Option<&str>) -> Result<Box<dyn OrderFeed>, ConnectorError> {
+        let cursor = self.database.new_orders(position).await?;
+        Ok(Box::new(Feed { database: Arc::clone(&self.database), cursor }))
+    }
+
+    async fn waiting_after(&self, previous: Option<&TablePart>) -> Result<TablePart, ConnectorError> {
+        Ok(self.database.waiting_after(previous).await?)
+    }
+
+    async fn still_waiting(&self, ids: &[OrderId]) -> Result<FoundOrders, ConnectorError> {
+        Ok(self.database.still_waiting(ids).await?)
+    }
+
+    async fn lag_of_future_orders(&self) -> Result<Option<Duration>, ConnectorError> {
+        Ok(self.database.lag_of_future_orders().await?)
+    }
+
+    async fn zone_for_lag(&self, lag: Duration, age_max: Duration) -> Result<Option<String>, ConnectorError> {
+        Ok(self.database.zone_for_lag(lag, age_max).await?)
+    }
+
+    async fn examine(&self) -> Result<Vec<Finding>, ConnectorError> {
+        Ok(self.database.examine().await?)
+    }
+
+    async fn check(&self, ids: &[OrderId], gateways: &[String]) -> Result<Report, ConnectorError> {
+        Ok(self.database.check(ids, gateways).await?)
+    }
+}
+
+struct Feed {
+    database: Arc<Database>,
+    cursor: NewOrders,
+}
+
+#[async_trait]
+impl OrderFeed for Feed {
+    async fn poll(&mut self) -> Result<FoundOrders, ConnectorError> {
+        Ok(self.database.find_new(&mut self.cursor).await?)
+    }
+
+    fn has_ids(&self) -> bool {
+        self.cursor.has_ids()
+    }
+
+    fn has_more(&self) -> bool {
+        self.cursor.has_more()
+    }
+
+    fn position(&self) -> String {
+        self.cursor.position()
+    }
+}
