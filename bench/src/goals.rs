@@ -88,13 +88,16 @@ pub(crate) fn goals(measurements: &[Measurement]) -> Vec<Goal> {
         goals.push(Goal::at_most(40.0, "idle: memory, MB", idle.more(idle::MEMORY)));
         goals.push(Goal::at_most(10.0, "idle: connections to the database", idle.more(idle::CONNECTIONS)));
     }
-    for (shop, lateness_max) in [("mall", 500.0), ("litemall", 100.0)] {
+    if let Some(burst) = of("mall_unindexed_burst") {
+        goals.push(Goal::at_least(150.0, "mall without an index: burst, orders per second", burst.rate()));
+    }
+    for shop in ["mall", "litemall"] {
         if let Some(burst) = of(&format!("{shop}_burst")) {
-            goals.push(Goal::at_least(0.5, &format!("{shop} in MariaDB: burst, of the loop"), burst.ratio()));
+            goals.push(Goal::at_least(0.6, &format!("{shop} in MariaDB: burst, of the loop"), burst.ratio()));
         }
         if let Some(odd) = of(&format!("{shop}_odd")) {
             let what = format!("{shop} in MariaDB: lateness p99 at 100 orders a second, ms");
-            goals.push(Goal::at_most(lateness_max, &what, p99(odd)));
+            goals.push(Goal::at_most(100.0, &what, p99(odd)));
         }
         if let Some(customers) = of(&format!("{shop}_customers")) {
             let what = format!("{shop} in MariaDB: customers' p99 while orders close, of that without");

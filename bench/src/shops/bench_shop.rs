@@ -16,6 +16,17 @@ pub(super) struct BenchShop {
     _world: World,
 }
 
+/// Setup of a shop's database.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Variant {
+    /// With the index and privileges that `overdue shop check` suggests.
+    Indexed,
+    /// Without that index.
+    Unindexed,
+    /// With the index, but for a user who cannot see triggers, so that nothing is batched.
+    Unbatched,
+}
+
 /// Options with which the server can keep all tables in memory, and writes its log as a shop's server does.
 const OPTIONS: [&str; 3] = ["--innodb-buffer-pool-size=1G", "--innodb-log-file-size=256M", "--log-error=log"];
 
@@ -26,7 +37,7 @@ impl Drop for BenchShop {
 }
 
 impl BenchShop {
-    pub(super) async fn open(sql: &'static ShopSql) -> Result<Self> {
+    pub(super) async fn open(sql: &'static ShopSql, variant: Variant) -> Result<Self> {
         let world = World::new().await;
         let server = MySqlServer::start(&world, MySqlKind::MariaDb, &OPTIONS).await;
         let text = read(&format!("examples/shops/{}.toml", sql.name));
@@ -39,6 +50,13 @@ impl BenchShop {
         let mut connection = server.connect("mysql").await;
         let create = format!("create database shop; use shop; {tables}{}", sql.fill);
         sqlx::raw_sql(AssertSqlSafe(create)).execute(&mut connection).await.context("filling the tables")?;
+
+        if variant != Variant::Unindexed {
+            sqlx::raw_sql(sql.index).execute(&mut connection).await?;
+        }
+        let privileges = if variant == Variant::Unbatched { "select, update" } else { "select, update, trigger" };
+        let user = format!("create user overdue; grant {privileges} on shop.* to overdue");
+        sqlx::raw_sql(AssertSqlSafe(user)).execute(&mut connection).await?;
         Ok(Self { sql, server, file, _world: world })
     }
 
@@ -48,7 +66,7 @@ impl BenchShop {
 
     /// Returns the settings with which Overdue closes the orders of this shop.
     pub(super) fn environment(&self) -> [(&'static str, String); 2] {
-        let url = format!("mysql://root@127.0.0.1:{}/shop", self.server.port);
+        let url = format!("mysql://overdue@127.0.0.1:{}/shop", self.server.port);
         [("OVERDUE_SHOP_FILE", self.file.display().to_string()), ("OVERDUE_SHOP_DATABASE_URL", url)]
     }
 

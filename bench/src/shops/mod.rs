@@ -11,24 +11,33 @@ use std::time::Instant;
 
 use anyhow::Result;
 
-use self::bench_shop::{BenchShop, sql_time};
+use self::bench_shop::{BenchShop, Variant, sql_time};
 use self::busy_shop::CLOSED_PER_SECOND;
 pub(crate) use self::busy_shop::{DEADLOCKS, SLOWER};
 use self::closing_loop::ClosingLoop;
 use self::customers::Customers;
 use self::setup::{LEAD_S, deadline, found, start};
-use self::shop_sql::{LITEMALL, MALL, WAITING};
+use self::shop_sql::{LITEMALL, MALL, ShopSql, WAITING};
 use crate::calibration::Calibration;
 use crate::results::{Measurement, Run};
 use crate::servers::Servers;
 use crate::stage::Stage;
+
+/// Name of a measured shop, with its setup.
+type Subject = (&'static str, &'static ShopSql, Variant);
+
+const INDEXED_MALL: Subject = ("mall", &MALL, Variant::Indexed);
+const INDEXED_LITEMALL: Subject = ("litemall", &LITEMALL, Variant::Indexed);
+const UNINDEXED_MALL: Subject = ("mall_unindexed", &MALL, Variant::Unindexed);
+const UNBATCHED_MALL: Subject = ("mall_unbatched", &MALL, Variant::Unbatched);
 
 /// Orders that are due at one instant, beside a loop that closes as many.
 pub(crate) async fn bursts(servers: &Servers, calibration: &Calibration, runs: usize) -> Result<Vec<Measurement>> {
     let what = format!("{WAITING} orders due at one instant");
     let beside = "the same statements in a loop that knows all rows";
     let run = async |shop: &BenchShop| burst(servers, shop).await;
-    each_shop(calibration, runs, ("burst", &what, beside), run).await
+    let shops = [INDEXED_MALL, INDEXED_LITEMALL, UNINDEXED_MALL, UNBATCHED_MALL];
+    each_shop(&shops, calibration, runs, ("burst", &what, beside), run).await
 }
 
 /// Orders that come and fall due all the time.
@@ -39,7 +48,8 @@ pub(crate) async fn odd(
     seconds: u32,
 ) -> Result<Vec<Measurement>> {
     let what = format!("100 orders/s for {seconds} s, due after 3 to 30 s");
-    each_shop(calibration, runs, ("odd", &what, ""), async |shop| flow(servers, shop, seconds).await).await
+    let shops = [INDEXED_MALL, INDEXED_LITEMALL];
+    each_shop(&shops, calibration, runs, ("odd", &what, ""), async |shop| flow(servers, shop, seconds).await).await
 }
 
 /// Customers' orders while others close.
@@ -51,21 +61,23 @@ pub(crate) async fn customers(
 ) -> Result<Vec<Measurement>> {
     let what = format!("{CLOSED_PER_SECOND} orders/s close while customers place 200/s");
     let run = async |shop: &BenchShop| busy_shop::measure(servers, shop, seconds).await;
-    each_shop(calibration, runs, ("customers", &what, ""), run).await
+    let shops = [INDEXED_MALL, INDEXED_LITEMALL, UNBATCHED_MALL];
+    each_shop(&shops, calibration, runs, ("customers", &what, ""), run).await
 }
 
 /// Measures something in each shop.
 async fn each_shop(
+    shops: &[Subject],
     calibration: &Calibration,
     runs: usize,
     (kind, what, beside): (&str, &str, &'static str),
     run: impl AsyncFn(&BenchShop) -> Result<Run>,
 ) -> Result<Vec<Measurement>> {
     let mut measured = Vec::new();
-    for sql in [&MALL, &LITEMALL] {
-        let shop = BenchShop::open(sql).await?;
+    for &(name, sql, variant) in shops {
+        let shop = BenchShop::open(sql, variant).await?;
         let runs = calibration.repeat(runs, async || run(&shop).await).await?;
-        let (name, what) = (format!("{}_{kind}", sql.name), format!("{} in MariaDB: {what}", sql.name));
+        let (name, what) = (format!("{name}_{kind}"), format!("{name} in MariaDB: {what}"));
         measured.push(Measurement { name, what, beside, runs });
     }
     Ok(measured)

@@ -21,6 +21,8 @@ pub(super) struct ShopSql {
     pub(super) minutes: u32,
     /// Fills the new tables.
     pub(super) fill: &'static str,
+    /// Adds the index that `overdue shop check` suggests.
+    pub(super) index: &'static str,
     /// Lets the last orders wait again, and deletes those of customers. `$CREATED` is their time of creation.
     pub(super) renew: &'static str,
     /// Number of orders that wait, and of pieces that were not returned.
@@ -48,6 +50,7 @@ pub(super) struct StepSql {
 pub(super) const MALL: ShopSql = ShopSql {
     name: "mall",
     minutes: 120,
+    index: "create index by_order on oms_order_item (order_id)",
     // Lines are as wide as those of the shop, which have the names and pictures of the products. Every fifth order has a
     // coupon, and another fifth has points.
     fill: "
@@ -107,6 +110,7 @@ pub(super) const MALL: ShopSql = ShopSql {
 pub(super) const LITEMALL: ShopSql = ShopSql {
     name: "litemall",
     minutes: 30,
+    index: "create index by_order on litemall_coupon_user (order_id)",
     fill: "
         alter table litemall_order add column address varchar(500);
         alter table litemall_order_goods add column goods varchar(500);
