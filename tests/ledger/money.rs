@@ -1,8 +1,9 @@
 //! The oracle for payments. It starts from the gateway's trades, so it also finds those of which Overdue has no record.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use gateway_sim::State;
+use tests::shop_file_text;
 
 use crate::customers::{Action, Payment, Sale};
 use crate::ledger::{OrderState, orders};
@@ -40,9 +41,19 @@ pub(crate) async fn unsettled<S: ShopCode>(stage: &Stage, sales: &[Sale]) -> Vec
         problems.push((order.id, format!("order {} {text}: {order:?}, {sale:?}", order.id)));
     }
 
+    let has_paid_with = shop_file_text(S::NAME).contains("\npaid_with = ");
+    let paid = trades.iter().filter(|(_, trade)| trade.state == State::Paid);
+    let paid: HashSet<String> = paid.map(|(trade_no, _)| trade_no.clone()).collect();
+
     for (trade_no, trade) in trades {
         let (sale, is_first) = sales_by_trade[&trade_no];
         let (order, records) = (orders[&sale.order.number], records.get(&trade_no).copied().unwrap_or_default());
+
+        // Without `paid_with`, only an operator can tell which of two payments the shop has recorded.
+        let is_paid_twice = paid.contains(&S::trade_no(&sale.order)) && paid.contains(&sale.order.second_trade_no());
+        if !has_paid_with && is_paid_twice && order.end.is_none() && records.needs_operator {
+            continue;
+        }
         if let Some(text) = trade_problem::<S>(sale, order, is_first, trade.state, records) {
             problems.push((order.id, format!("trade {trade_no} {text}: {records:?}, {order:?}, {sale:?}")));
         }

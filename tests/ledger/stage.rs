@@ -6,7 +6,8 @@ use gateway_sim::Simulator;
 use sqlx::mysql::MySqlConnectOptions;
 use sqlx::{ConnectOptions as _, MySqlConnection};
 use tests::{
-    MySqlKind, MySqlServer, Process, World, alipay_environment, repository, shop_tables, simulator, wechat_environment,
+    MySqlKind, MySqlServer, Process, World, alipay_environment, shop_file_text, shop_tables, simulator,
+    wechat_environment,
 };
 
 use crate::shop_code::{ShopCode, run};
@@ -31,7 +32,7 @@ impl Stage {
         let world = World::with_timeouts(&[&format!("{TIMEOUT_S}s")]).await;
         // A commit survives the end of the process, though not that of the machine.
         let server = MySqlServer::start(&world, MySqlKind::MariaDb, &["--innodb-flush-log-at-trx-commit=2"]).await;
-        let text = std::fs::read_to_string(repository(&format!("examples/shops/{}.toml", S::NAME))).unwrap();
+        let text = shop_file_text(S::NAME);
         let minutes = text.lines().find(|line| line.starts_with("minutes = ")).unwrap();
         let file = std::env::temp_dir().join(format!("overdue-{}.toml", world.vhost));
         std::fs::write(&file, text.replace(minutes, &format!("minutes = {}", TIMEOUT_S as f64 / 60.0))).unwrap();

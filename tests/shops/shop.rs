@@ -11,7 +11,7 @@ use shop_file::ShopFile;
 use sqlx::mysql::MySqlRow;
 use sqlx::{AssertSqlSafe, Column as _, MySqlConnection, Row as _};
 use store::{CloseRequest, ItemReply, OrderStore, RemoteOrderTable, Reply};
-use tests::{MySqlKind, MySqlServer, Process, World, eventually, read, shop_tables};
+use tests::{MySqlKind, MySqlServer, Process, World, eventually, read, shop_file_text, shop_tables};
 use tokio::process::Command;
 
 /// Present time of the shops, which write that of Shanghai.
@@ -54,7 +54,7 @@ impl Shop {
     pub(crate) async fn open_with(world: &World, name: &'static str, options: &[&str]) -> Self {
         let folder = std::env::temp_dir().join(format!("overdue-{}-{name}", world.vhost));
         let shop = Self { server: MySqlServer::start(world, MySqlKind::selected(), options).await, name, folder };
-        shop.describe(&read(&format!("examples/shops/{name}.toml")), &WITHOUT_GATEWAYS);
+        shop.describe(&shop_file_text(name), &WITHOUT_GATEWAYS);
         let mut connection = shop.connect("mysql").await;
         let create = format!("create database `{name}`");
         sqlx::raw_sql(AssertSqlSafe(create)).execute(&mut connection).await.unwrap();

@@ -46,7 +46,7 @@ pub use pgbouncer::PgBouncer;
 pub use process::{NO_GATEWAYS, Process, binary, script};
 pub use proxy::Proxy;
 pub use receiver::{Received, Receiver, Reply};
-pub use repository::{read, repository, shop_tables, sql_files};
+pub use repository::{read, repository, shop_file_text, shop_tables, sql_files};
 pub use resolver::use_own_resolver;
 pub use seed::seed;
 pub use servers::{env, management, put_servers_back, set_consumer_timeout, use_servers, with_servers_put_back};

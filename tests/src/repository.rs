@@ -29,6 +29,16 @@ pub fn shop_tables(name: &str) -> String {
     if name == "mall" { read("crates/mall-sim/src/tables.sql") + &sql } else { sql }
 }
 
+/// Returns the file of a known shop, from `examples/shops` or the folder in `OVERDUE_TEST_SHOP_FILES`.
+///
+/// # Panics
+/// If it cannot be read.
+#[must_use]
+pub fn shop_file_text(name: &str) -> String {
+    let folder = std::env::var("OVERDUE_TEST_SHOP_FILES").unwrap_or_else(|_| "examples/shops".to_owned());
+    read(&format!("{folder}/{name}.toml"))
+}
+
 /// Returns the texts of the SQL files in a folder of the repository, by ascending name.
 ///
 /// # Panics
