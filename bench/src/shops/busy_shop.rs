@@ -42,7 +42,7 @@ enum Turn {
 const TURN_S: u32 = 5;
 const ROUND_S: u32 = Turn::Sharing as u32 + TURN_S;
 
-/// Time from the beginning of a turn to its first deadline. Overdue may read the lines of orders in that time.
+/// Time from the beginning of a turn to its first deadline.
 const AHEAD: Duration = Duration::from_millis(500);
 
 /// Measures each turn for this number of seconds in all.
