@@ -78,6 +78,9 @@ impl Connector for SqlConnector {
     }
 
     async fn paid_with(&self, ids: &[OrderId]) -> Result<HashMap<OrderId, String>, ConnectorError> {
+        if ids.is_empty() || self.database.file.orders.paid_with.is_none() {
+            return Ok(HashMap::new());
+        }
         Ok(self.database.read_at_primary(async |connection, schema| paid_with(connection, schema, ids).await).await?)
     }
 

@@ -15,6 +15,7 @@ impl Check<'_> {
         let ids: Vec<Value> = columns.id(id).into_iter().collect();
         if let Ok(query) = self.file.lock.for_orders(&ids)
             && let Some(read) = self.connection.full_reads(&query).await?.first()
+            && table_of(read, &self.file.lock).is_some()
         {
             let problem = format!("each close would read and lock all of {}", describe(read, &self.file.lock));
             let advice = "use an indexed column for `id`, such as the primary key";
