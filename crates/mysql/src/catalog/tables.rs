@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use connector::ErrorKind;
 use shop_file::{Column, Index, KeyType, Row, Table, TableName, Value};
-use sql_connector::SqlError;
+use sql_connector::{Account, SqlError};
 use sqlx::mysql::MySqlConnection;
 
+use super::information_schema::{about_table, account};
 use super::triggers::triggers;
 use crate::setup::Server;
 use crate::wire::run_text;
@@ -22,10 +23,8 @@ pub(crate) async fn table(
     let columns = run_text(&format!("show full columns from {quoted}"), connection).await?;
     let index_parts = optional(run_text(&format!("show index from {quoted}"), connection).await)?;
 
-    // Unlike `information_schema`, this shows foreign keys to users who may only read the table. It is denied for
-    // views without SHOW VIEW, and with privileges on single columns only.
-    let created = optional(run_text(&format!("show create table {quoted}"), connection).await)?;
-    let definition = created.first().map(|row| text(row, "create table")).unwrap_or_default();
+    let account = account(connection).await?;
+    let definition = optional(create_statement(name, &account, connection).await)?;
     let cascades = |event| ["CASCADE", "SET"].iter().any(|rule| definition.contains(&format!(" ON {event} {rule}")));
 
     Ok(Table {
@@ -34,8 +33,26 @@ pub(crate) async fn table(
         cascades_updates: cascades("UPDATE"),
         columns: columns.iter().map(column).collect(),
         indexes: indexes(&index_parts),
-        triggers: optional(triggers(name, server, connection).await)?,
+        triggers: optional(triggers(name, &account, server, connection).await)?,
     })
+}
+
+/// Returns the `create table`, or an empty string for a view. It shows foreign keys even to users who may only read
+/// the table, but not to those with privileges on single columns.
+async fn create_statement(
+    name: &TableName,
+    account: &Account,
+    connection: &mut MySqlConnection,
+) -> Result<String, SqlError> {
+    // `show create table` for a view has crashed a build of MySQL 5.7.
+    let select = "select 1 from information_schema.tables where table_type not like '%VIEW' and";
+    let qualified = name.within(&account.database);
+    if about_table(select, ["table_schema", "table_name"], &qualified, connection).await?.is_empty() {
+        return Ok(String::new());
+    }
+
+    let rows = run_text(&format!("show create table {}", name.quoted()), connection).await?;
+    Ok(rows.first().map(|row| text(row, "create table")).unwrap_or_default())
 }
 
 /// Returns the default if the server denies or does not support a query.

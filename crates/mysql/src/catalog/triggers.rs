@@ -5,22 +5,22 @@ use shop_file::{Query, TableName, Triggers};
 use sql_connector::{Account, SqlError};
 use sqlx::mysql::MySqlConnection;
 
-use super::information_schema::{about_table, account};
+use super::information_schema::about_table;
 use crate::dialect::grantee;
 use crate::setup::Server;
 use crate::wire::fetch;
 
 pub(super) async fn triggers(
     name: &TableName,
+    account: &Account,
     server: &Server,
     connection: &mut MySqlConnection,
 ) -> Result<Triggers, SqlError> {
-    let account = account(connection).await?;
     if !trigger_bodies(&name.within(&account.database), connection).await?.is_empty() {
         return Ok(Triggers::Present);
     }
 
-    let is_visible = !fetch(&select_privilege(name, &account, server), connection).await?.is_empty();
+    let is_visible = !fetch(&select_privilege(name, account, server), connection).await?.is_empty();
     Ok(if is_visible { Triggers::Absent } else { Triggers::Hidden })
 }
 
