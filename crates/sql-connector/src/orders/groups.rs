@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::load::{OrderRow, Snapshot};
 
-/// All facts on which the close of a group depends. Its JSON is the revision of each order in the group: `close.rs`
+/// All facts on which the close of a group depends. Its JSON is the revision of each order in the group: a close
 /// computes it again after locking the orders, and closes them only if it is unchanged.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Group {
