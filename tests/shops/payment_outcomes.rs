@@ -132,7 +132,7 @@ async fn the_payment_of_a_deleted_order_goes_to_an_operator() {
 async fn the_gateway_of_a_mall4j_trade_follows_its_pay_type() {
     let world = World::without_broker().await;
     let shop = Shop::open(&world, "mall4j").await;
-    // This tests the current file itself; the released one ignores `pay_type`.
+    // The released file ignores `pay_type`, so the current one is always used.
     shop.describe(&tests::read("examples/shops/mall4j.toml"), &[]);
 
     for (pay_type, gateway) in [(1, "wechat"), (2, "alipay"), (9, "other")] {

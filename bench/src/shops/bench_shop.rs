@@ -2,7 +2,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context, Result, ensure};
 use sqlx::{AssertSqlSafe, MySqlConnection, Row as _};
-use tests::{MySqlKind, MySqlServer, World, read, shop_tables};
+use tests::{MySqlKind, MySqlServer, World, shop_file_text, shop_tables};
 use time::OffsetDateTime;
 
 use super::shop_sql::ShopSql;
@@ -40,7 +40,7 @@ impl BenchShop {
     pub(super) async fn open(sql: &'static ShopSql, variant: Variant) -> Result<Self> {
         let world = World::new().await;
         let server = MySqlServer::start(&world, MySqlKind::MariaDb, &OPTIONS).await;
-        let text = read(&format!("examples/shops/{}.toml", sql.name));
+        let text = shop_file_text(sql.name);
         let file = std::env::temp_dir().join(format!("overdue-bench-{}.toml", world.vhost));
         // The bench makes orders due by backdating them.
         let text = text.replace("[orders]", "[orders]\nbackdated = true");

@@ -78,7 +78,7 @@ async fn send_packet(statements: &[String], connection: &mut MySqlConnection) ->
         }
     }
 
-    // It is unknown which statements have run, so the transaction must fail.
+    // The transaction must fail, because the results do not show which statements have run.
     if results.len() != statements.len() {
         let text = format!(
             "the server returned {} results for {} statements: enable multi-statement queries in the database proxy, \

@@ -9,7 +9,7 @@ use sqlparser::tokenizer::{Token as Kind, TokenWithSpan};
 
 use super::outline::{Action, ColumnRef, Outline};
 use super::references::{collect_references, column_of, filter_of, named_column, table_use};
-use super::tokens::{Token, find_keyword};
+use super::tokens::{Token, find_keyword, modifiers};
 use crate::syntax::{COMPOUND_UNITS, GRAMMAR, MODIFIERS};
 
 /// Limits above which a statement is not parsed, because the parser and its tree are recursive.
@@ -44,7 +44,7 @@ pub(super) fn outline(tokens: &[Token]) -> Option<Outline> {
         outline.filters.clear();
     }
     if has(&COMPOUND_UNITS) {
-        // These values were printed from the tree, which has another unit.
+        // The inserted values were printed from the tree, which has another unit.
         outline.inserted.clear();
     }
     Some(outline)
@@ -53,7 +53,7 @@ pub(super) fn outline(tokens: &[Token]) -> Option<Outline> {
 /// Returns the tokens for the parser. Common syntax that it lacks is dropped, or replaced by syntax that uses the same
 /// tables: modifiers, `lock in share mode`, `update a, b`, and compound time units.
 fn input(tokens: &[Token]) -> Vec<TokenWithSpan> {
-    let modifiers = 1..1 + tokens.iter().skip(1).take_while(|token| token.is_among(&MODIFIERS)).count();
+    let modifiers = modifiers(tokens);
     let set = find_keyword(tokens, &["set"]).filter(|_| tokens[0].is_among(&["update"])).unwrap_or_default();
     let end = find_keyword(tokens, &["lock"]).filter(|lock| lock + 4 == tokens.len()).unwrap_or(tokens.len());
 

@@ -7,10 +7,10 @@ use sqlparser::tokenizer::Token as Kind;
 
 use super::outline::{Action, TableUse};
 use super::query::Query;
-use super::tokens::find_keyword;
+use super::tokens::{find_keyword, modifiers};
 use super::{Parameters, Statement};
 use crate::catalog::{Catalog, Column, Table, TableName};
-use crate::syntax::{FunctionKind, MODIFIERS, quoted};
+use crate::syntax::{FunctionKind, quoted};
 
 impl Statement {
     /// Returns the tables that the statement names. There are none if the parser does not understand it.
@@ -88,10 +88,7 @@ impl Statement {
         let end = find_keyword(tokens, &["returning"]).unwrap_or(tokens.len()).max(condition);
 
         let source = match self.action()? {
-            Action::Update => {
-                let modifiers = tokens[1..].iter().take_while(|token| token.is_among(&MODIFIERS)).count();
-                1 + modifiers..find_keyword(tokens, &["set"])?
-            }
+            Action::Update => modifiers(tokens).end..find_keyword(tokens, &["set"])?,
             Action::Delete => {
                 // After a `join`, `using` introduces columns instead of the table list.
                 let using = find_keyword(tokens, &["using", "join"]).filter(|at| tokens[*at].is_among(&["using"]));

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use sqlparser::tokenizer::{Location, Span, Token as Kind, TokenWithSpan, Tokenizer};
 
-use crate::syntax::GRAMMAR;
+use crate::syntax::{GRAMMAR, MODIFIERS};
 
 /// Token of a statement. Comments and whitespace have none.
 #[derive(Debug, Clone)]
@@ -88,4 +88,9 @@ fn character_offsets(text: &str) -> Vec<Vec<usize>> {
 pub(super) fn find_keyword(tokens: &[Token], keywords: &[&str]) -> Option<usize> {
     let is_qualified = |position: usize| position > 0 && tokens[position - 1].kind == Kind::Period;
     (0..tokens.len()).find(|&at| tokens[at].depth == 0 && tokens[at].is_among(keywords) && !is_qualified(at))
+}
+
+/// Returns the positions of the modifiers that follow the verb, such as `ignore`.
+pub(super) fn modifiers(tokens: &[Token]) -> Range<usize> {
+    1..1 + tokens.iter().skip(1).take_while(|token| token.is_among(&MODIFIERS)).count()
 }

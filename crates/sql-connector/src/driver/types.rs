@@ -3,9 +3,9 @@
 /// Behaviour of a statement that meets a locked row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LockWait {
-    /// It waits up to the session's limit.
+    /// The statement waits up to the session's limit.
     Wait,
-    /// It fails immediately, as far as [`NoWait`] allows.
+    /// The statement fails immediately, as far as [`NoWait`] allows.
     Fail,
 }
 

@@ -24,7 +24,7 @@ impl Database {
     ) -> Result<T, SqlError> {
         self.read_at_primary(read).await.map_err(|error| match error.kind {
             ErrorKind::Unreachable => error,
-            _ => error.within(&self.file.place(self.file.orders.table.line)),
+            _ => error.at(&self.file, self.file.orders.table.line),
         })
     }
 }

@@ -118,8 +118,7 @@ impl Runner<'_> {
             }
             Operation::Set => {
                 let set = if self.is_sibling(orders.start) { &job.settlement.set_sibling } else { &job.settlement.set };
-                self.sender.queue.push(Write::set(job, set, keys)?);
-                Ok(())
+                Write::set(job, set, keys).map(|write| self.sender.queue.push(write))
             }
             Operation::Change { step, change } => self.queue_change(step, change, orders, update),
             Operation::Verify => reject_unsettled(&self.sender.query(operation, &padded(keys)).await?, job),

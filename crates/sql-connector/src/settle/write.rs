@@ -34,16 +34,8 @@ pub(super) struct Input<'a> {
 impl<'a> Write<'a> {
     /// Returns the update of the orders themselves.
     pub(super) fn set(job: Job<'a>, change: &'a Change, orders: Vec<Value>) -> Result<Self, SqlError> {
-        let operation = Operation::Set;
-        let query = bind(change, Parameters { orders: &orders, row: job.payment });
-
-        Ok(Self {
-            operation,
-            change,
-            query: query.map_err(|error| job.locate(error, operation))?,
-            inputs: Vec::new(),
-            orders,
-        })
+        let query = bind(change, Parameters { orders: &orders, row: job.payment })?;
+        Ok(Self { operation: Operation::Set, change, query, inputs: Vec::new(), orders })
     }
 
     /// Returns a change for one row.

@@ -9,7 +9,6 @@ use std::sync::Arc;
 
 use connector::{Connector, FoundOrders, OrderLookup, OrderTimes};
 use database::Client;
-use futures_util::FutureExt as _;
 use order::{Deadline, OrderId, OrderStatus};
 use store::{ShopClock, SightingContext, Sightings, StoreError};
 use time::{Duration, OffsetDateTime};
@@ -198,8 +197,7 @@ impl Deadlines {
         }
 
         clock.fitting_zone = match clock.offset() {
-            // The future is boxed, because every load would otherwise contain this rare query.
-            Some(lag) => self.connector.zone_for_lag(lag, PRECISION).boxed().await.map_err(store_error)?,
+            Some(lag) => self.connector.zone_for_lag(lag, PRECISION).await.map_err(store_error)?,
             None => None,
         };
         self.sightings.record_clock(clock, &self.connector.profile().clock_settings).await
