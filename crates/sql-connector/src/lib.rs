@@ -11,7 +11,7 @@ mod settle;
 mod sql_connector;
 
 pub use self::driver::{
-    Account, Cause, ColumnKind, Connection, Dialect, Driver, Executed, Fetch, FullRead, LockWait, NoWait, ResultColumn,
-    Rollback, ServerInfo, Session, SqlError,
+    Account, Cause, ColumnKind, Connection, Dialect, Driver, Executed, Fetch, FullRead, LockWait, NoWait, Pool,
+    ResultColumn, Rollback, ServerInfo, Session, SqlError,
 };
 pub use self::sql_connector::SqlConnector;

@@ -6,7 +6,7 @@ mod tables;
 
 use connector::ConnectorError;
 use shop_file::{Catalog, Query, ShopFile};
-use sql_connector::{Connection, Driver as _, Fetch as _, SqlError};
+use sql_connector::{Connection, Fetch as _, Pool, SqlError};
 
 use self::guess::Guess;
 use self::tables::{Tables, tables};
@@ -26,8 +26,8 @@ const KNOWN: [&str; 4] = [
 /// Returns a shop file for this database. `url` is written into the file. With `None`, the file gets a comment instead,
 /// which points to `OVERDUE_SHOP_DATABASE_URL`.
 pub async fn draft_file(database: &MySqlUrl, url: Option<&str>) -> Result<String, ConnectorError> {
-    let mut connection = MySqlDriver::new(database.clone(), None, None).connect().await?;
-    let text = known_or_draft(&mut connection).await?;
+    let pool = Pool::new(Box::new(MySqlDriver::new(database.clone(), None, None)));
+    let text = pool.call(async |connection| known_or_draft(connection).await).await?;
 
     // TOML needs backslashes and quotes escaped.
     let url = url.map(|url| url.replace('\\', "\\\\").replace('"', "\\\""));

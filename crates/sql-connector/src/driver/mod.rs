@@ -11,5 +11,5 @@ pub use self::connection::{Connection, Driver, Fetch, Session};
 pub use self::dialect::Dialect;
 pub(crate) use self::error::HeldRow;
 pub use self::error::{Cause, SqlError};
-pub(crate) use self::pool::Pool;
+pub use self::pool::Pool;
 pub use self::types::{Account, ColumnKind, Executed, FullRead, LockWait, NoWait, ResultColumn, Rollback, ServerInfo};
