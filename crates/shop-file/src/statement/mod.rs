@@ -126,6 +126,13 @@ impl Statement {
         self.mentions(ROW_COUNT)
     }
 
+    /// Returns true if the statement has `for update`, with or without options such as `skip locked`.
+    pub fn locks_rows(&self) -> bool {
+        self.tokens
+            .windows(2)
+            .any(|pair| pair[0].depth == 0 && pair[0].is_among(&["for"]) && pair[1].is_among(&["update"]))
+    }
+
     /// Returns true if the statement ends with `for update`.
     pub fn is_for_update(&self) -> bool {
         matches!(&self.tokens[..], [.., before, last] if before.is_among(&["for"]) && last.is_among(&["update"]))

@@ -15,7 +15,7 @@ impl Grants {
     pub(super) fn add(&mut self, statement: &Statement, catalog: &Catalog) {
         for table in statement.tables() {
             self.add_privileges(&table.name, &["select"]);
-            if table.is_outermost && statement.is_for_update() {
+            if table.is_outermost && statement.locks_rows() {
                 self.add_privileges(&table.name, &["update"]);
             }
         }
@@ -46,5 +46,20 @@ impl Grants {
             statements.push_str(&dialect.grant(&privileges, table, account));
         }
         statements
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_locking_query_needs_update_whatever_its_options() {
+        for (end, needs_update) in [("", false), ("for update", true), ("for update skip locked", true)] {
+            let mut grants = Grants::default();
+            grants.add(&Statement::parse(&format!("select 1 from skus {end}"), 1).unwrap(), &Catalog::new());
+
+            assert_eq!(grants.0.values().any(|privileges| privileges.contains("update")), needs_update, "{end}");
+        }
     }
 }
