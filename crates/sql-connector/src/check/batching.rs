@@ -36,7 +36,7 @@ impl Check<'_> {
         let account = self.connection.account().await?;
         let problem = format!("the user {} cannot see triggers, so nothing is batched", account.user);
         let advice = format!(
-            "closes are correct, but slower; this privilege shows triggers, and also allows changing them:{}",
+            "this only slows closes down; this privilege shows triggers, and also allows changing them:{}",
             grants.statements(self.connection.dialect(), &account)
         );
         self.report.note(None, problem, advice);
