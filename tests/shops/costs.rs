@@ -43,22 +43,31 @@ async fn recording_a_new_order_does_not_read_those_that_wait() {
 async fn returning_a_coupon_of_mall_does_not_read_those_of_other_members() {
     let world = World::new().await;
     let shop = Shop::open(&world, "mall").await;
-    // 4,000 members have ten coupons each, of 20 kinds.
+    let entries_read_for = async |order: &str| {
+        let store = shop.store(&world);
+        let requests = load(&*store, &[order]).await;
+        let before = shop.status("Handler_read_next").await;
+        let reply = store.settle(&requests, &Actor::on_timeout("test"), None).await.unwrap();
+        assert!(matches!(reply_of(&reply, order), ItemReply::Done(_)), "{reply:?}");
+        shop.status("Handler_read_next").await - before
+    };
+
+    // MySQL also counts the reads of table definitions, and more of them at first. Order 104 has no coupon.
+    entries_read_for("104").await;
+    shop.execute("update oms_order set status = 0 where id = 104").await;
+    let baseline = entries_read_for("104").await;
+
+    // 4,000 members have ten coupons each, of 100 kinds.
     shop.execute(
         "insert into sms_coupon_history (coupon_id, member_id, use_status)
              with recursive numbers (n) as (select 0 union all select n + 1 from numbers where n < 199)
-             select b.n % 20, (200 * a.n + b.n) % 4000, 0 from numbers a, numbers b order by a.n, b.n;
+             select b.n % 100, (200 * a.n + b.n) % 4000, 0 from numbers a, numbers b order by a.n, b.n;
          analyze table sms_coupon_history",
     )
     .await;
-    let store = shop.store(&world);
-    let requests = load(&*store, &["101"]).await;
-    let before = shop.status("Handler_read_next").await;
-    let reply = store.settle(&requests, &Actor::on_timeout("test"), None).await.unwrap();
-    assert!(matches!(reply_of(&reply, "101"), ItemReply::Done(_)), "{reply:?}");
-    let entries = shop.status("Handler_read_next").await - before;
-    // Each kind has 2,000 entries. MySQL also counts some 200 for reading the definitions of the tables.
-    assert!(entries < 1000, "{entries} entries of indexes were read");
+
+    let entries = entries_read_for("101").await.saturating_sub(baseline);
+    assert!(entries < 200, "{entries} entries of indexes were read");
     world.close().await;
 }
 
