@@ -107,7 +107,7 @@ async fn closing_together_equals_closing_one_after_another() {
     let world = World::without_broker().await;
     let shop = Shop::open_small(&world).await;
     shop.execute(HELPERS).await;
-    let first_seed: u64 = std::env::var("OVERDUE_TEST_SEED").map_or(0, |seed| seed.parse().unwrap());
+    let first_seed = tests::seed();
     let (mut batched, mut with_rejections) = (0, 0);
 
     for seed in first_seed..first_seed + CASES {
