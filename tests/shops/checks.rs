@@ -107,7 +107,7 @@ async fn mistakes_in_the_file_are_named_with_their_lines() {
         bench.finds(Some(line), words).await;
         bench.file.clone_from(&whole);
     }
-    // These may be right, so they are notes.
+    // These may be right, so they are only listed as not verified.
     for (from, to, words) in [
         ("use_status = 1 order by", "use_status = 7 order by", "the statement matched no row"),
         ("use_integration > 0", "use_integration > 1000", "`rows` found nothing"),
@@ -225,11 +225,11 @@ async fn a_file_begins_with_that_of_a_known_shop_or_with_the_tables_found() {
     for guess in [
         "table = \"store_order\"",
         "waiting = \"order_status = … and deleted = 0\"",
-        "101 (2 orders)",
+        "101 (2×)",
         "created = \"add_time\"",
         "paid = \"pay_time is not null\"",
-        "from store_order_goods where order_id in (:orders)",
-        "update store_sku set number = number + :quantity where id = :sku",
+        "from `store_order_goods` where order_id in (:orders)",
+        "store_sku.number: 0, 7",
     ] {
         assert!(text.contains(guess), "{guess} in {text}");
     }
@@ -242,7 +242,7 @@ async fn a_file_begins_with_that_of_a_known_shop_or_with_the_tables_found() {
         )
         .await;
     let text = init().await;
-    for guess in ["table = \"order\"", "created = \"placed_at\"", "number + :quantity where … = :sku"] {
+    for guess in ["table = \"order\"", "created = \"placed_at\"", "store_sku.number: "] {
         assert!(text.contains(guess), "{guess} in {text}");
     }
     bench.shop.execute("drop table `order`").await;

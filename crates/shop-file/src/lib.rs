@@ -11,7 +11,9 @@ mod time_zone;
 mod value;
 
 pub use catalog::{Catalog, Column, Index, KeyType, Table, TableName, Triggers};
-pub use file::{BadShopFile, Change, Orders, PAYMENT_PARAMETERS, PaymentRecord, Settlement, ShopFile, Step};
+pub use file::{
+    BLANK, BadShopFile, Change, GUESS, Orders, PAYMENT_PARAMETERS, PaymentRecord, Settlement, ShopFile, Step,
+};
 pub use plan::{Operation, Plan, Reason, Stage};
 pub use statement::{Action, KeyedUpdate, ORDER_ID, Parameters, Query, Statement, TableUse};
 pub use syntax::quoted;

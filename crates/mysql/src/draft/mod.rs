@@ -2,13 +2,14 @@
 //! guessed from the tables of the database.
 
 mod guess;
+mod samples;
 mod tables;
+mod template;
 
 use connector::ConnectorError;
-use shop_file::{Catalog, Query, ShopFile};
-use sql_connector::{Connection, Fetch as _, Pool, SqlError};
+use shop_file::{Catalog, GUESS, ShopFile};
+use sql_connector::{Connection, Pool, SqlError};
 
-use self::guess::Guess;
 use self::tables::{Tables, tables};
 use crate::connection::{MySqlDriver, MySqlUrl};
 
@@ -29,10 +30,8 @@ pub async fn draft_file(database: &MySqlUrl, url: Option<&str>) -> Result<String
     let pool = Pool::new(Box::new(MySqlDriver::new(database.clone(), None, None)));
     let text = pool.call(async |connection| known_or_draft(connection).await).await?;
 
-    // TOML needs backslashes and quotes escaped.
-    let url = url.map(|url| url.replace('\\', "\\\\").replace('"', "\\\""));
     let url_line = match url {
-        Some(url) => format!("url = \"{url}\"\n"),
+        Some(url) => format!("url = {}\n", template::toml_string(url)),
         None => "# OVERDUE_SHOP_DATABASE_URL has the URL.\n".to_owned(),
     };
 
@@ -49,18 +48,19 @@ pub async fn draft_file(database: &MySqlUrl, url: Option<&str>) -> Result<String
 /// Returns the file of the known shop whose tables the database has, or else a draft.
 async fn known_or_draft(connection: &mut Connection) -> Result<String, SqlError> {
     let tables = tables(connection).await?;
-    if let Some(known) = KNOWN.into_iter().find(|known| fits(known, &tables)) {
-        return Ok(known.to_owned());
+
+    match KNOWN.into_iter().find(|known| fits(known, &tables)) {
+        Some(known) => Ok(known.lines().map(mark_default).collect()),
+        None => template::draft(connection, &tables).await,
     }
-    let mut guess = Guess::new(&tables);
-    if let Some([table, status, id]) = guess.status_column() {
-        let newest = format!(
-            "select `{status}`, count(*) from (select `{status}` from `{table}` order by `{id}` desc limit 10000) newest group by 1 limit 20"
-        );
-        let rows = Query::new(&newest).rows(connection).await?;
-        guess.statuses = rows.iter().map(|row| (row.at(0).to_string(), row.at(1).to_string())).collect();
+}
+
+/// Marks the settings of a known shop that differ between its installations.
+fn mark_default(line: &str) -> String {
+    match line.split_once(" = ") {
+        Some(("time_zone" | "minutes" | "currency", _)) => format!("{line}  {GUESS}: the shop's default\n"),
+        _ => format!("{line}\n"),
     }
-    Ok(guess.text(&tables))
 }
 
 /// Returns true if the database has all tables that a known shop's file changes.

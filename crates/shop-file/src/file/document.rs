@@ -16,6 +16,15 @@ pub(super) struct Document {
     pub(super) orders: OrdersTable,
     pub(super) close: CloseTable,
     pub(super) payment: Option<Spanned<PaymentTable>>,
+    #[serde(default)]
+    pub(super) compare: CompareTable,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct CompareTable {
+    #[serde(default)]
+    pub(super) ignore: Vec<String>,
 }
 
 #[derive(Deserialize)]

@@ -2,6 +2,7 @@
 
 mod checks;
 mod document;
+mod draft_marks;
 mod parts;
 mod settlement;
 mod source;
@@ -15,6 +16,7 @@ use toml::Spanned;
 
 use self::checks::check_expression;
 use self::document::Document;
+pub use self::draft_marks::{BLANK, GUESS};
 pub use self::parts::BadShopFile;
 pub use self::parts::{Change, Orders, Step};
 pub use self::settlement::{PAYMENT_PARAMETERS, PaymentRecord, Settlement};
@@ -45,6 +47,10 @@ pub struct ShopFile {
     pub close: Settlement,
     /// Way to record a payment that a gateway has received and the shop has missed.
     pub payment: PaymentRecord,
+    /// Tables and columns, such as `orders.updated_at`, in which the file may differ from the shop's own close.
+    pub ignored: Vec<String>,
+    /// Keys that `overdue shop init` has guessed and the owner has not confirmed.
+    pub guessed_keys: Vec<String>,
 }
 
 impl ShopFile {
@@ -66,6 +72,8 @@ impl ShopFile {
             let start = error.span().map_or(0, |span| span.start);
             source.mistake(start, &error.message().replace('\n', " "))
         })?;
+        draft_marks::reject_blanks(&source, &document)?;
+
         let expression = |key: &str, value: &Spanned<String>| source.statement(key, value, check_expression);
         let orders = document.orders;
         if orders.currency.get_ref() == "RMB" {
@@ -110,6 +118,8 @@ impl ShopFile {
             close: Settlement::of_close(&source, &orders, &close.set, close.step)?,
             payment: PaymentRecord::read(&source, &orders, document.payment)?,
             orders,
+            ignored: document.compare.ignore,
+            guessed_keys: draft_marks::guessed_keys(text),
         })
     }
 

@@ -73,3 +73,18 @@ fn each_mistake_is_named_with_its_line() {
     }
     assert!(ShopFile::parse("shop.toml", "\n").unwrap_err().to_string().contains("overdue shop init"));
 }
+
+#[test]
+fn all_blanks_are_listed_together_by_key() {
+    let draft = FILE.replace("= 30", "= \"…\"").replace("status = 4", "status=…").replace("update goods", "update …");
+    let error = ShopFile::parse("shop.toml", &draft).unwrap_err().to_string();
+
+    let listed: Vec<_> = error.lines().skip(1).map(str::trim).collect();
+    assert_eq!(listed, ["line 10: orders.minutes", "line 15: close.set", "line 21: close.step.must_change"]);
+}
+
+#[test]
+fn an_ellipsis_in_a_string_or_comment_is_not_a_blank() {
+    let text = FILE.replace("status = 4", "status = 4, note = '…' -- …");
+    assert!(ShopFile::parse("shop.toml", &text).is_ok());
+}

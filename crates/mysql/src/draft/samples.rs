@@ -1,0 +1,76 @@
+//! Describes candidate columns with sample values, as comments of the draft.
+
+use connector::ErrorKind;
+use shop_file::{Query, Row, quoted};
+use sql_connector::{Connection, Fetch as _, SqlError};
+
+use super::guess::Table;
+use super::tables::Column;
+
+/// Maximum length of a sample value, in characters.
+const LENGTH_MAX: usize = 40;
+
+/// Returns a comment line per column, with its values in the same three rows.
+pub(super) async fn values(
+    connection: &mut Connection,
+    table: Table<'_>,
+    columns: &[&Column],
+) -> Result<String, SqlError> {
+    if columns.is_empty() {
+        return Ok(String::new());
+    }
+
+    let list: Vec<_> = columns.iter().map(|column| as_text(column)).collect();
+    let rows = fetch(connection, &format!("select {} {} limit 3", list.join(", "), from_newest(table))).await?;
+
+    let describe = |(position, column): (usize, &&Column)| {
+        line(table, column, rows.iter().map(|row| row.at(position).to_string()))
+    };
+    Ok(columns.iter().enumerate().map(describe).collect())
+}
+
+/// Returns a comment line per column, with the frequency of its values among the newest rows.
+pub(super) async fn frequencies(
+    connection: &mut Connection,
+    table: Table<'_>,
+    columns: &[&Column],
+) -> Result<String, SqlError> {
+    let mut lines = String::new();
+
+    for column in columns {
+        let newest = format!("select {} as v {} limit 10000", as_text(column), from_newest(table));
+        let rows =
+            fetch(connection, &format!("select v, count(*) from ({newest}) n group by 1 order by 1 limit 20")).await?;
+
+        lines += &line(table, column, rows.iter().map(|row| format!("{} ({}×)", row.at(0), row.at(1))));
+    }
+    Ok(lines)
+}
+
+fn as_text(column: &Column) -> String {
+    let to_number = if column.kind.starts_with("bit") { " + 0" } else { "" };
+    format!("left(cast({}{to_number} as char), {LENGTH_MAX})", quoted(&column.name))
+}
+
+fn from_newest(table: Table<'_>) -> String {
+    let order = table.key().map(|key| format!("order by {} desc", quoted(&key.name))).unwrap_or_default();
+    format!("from {} {order}", quoted(table.name))
+}
+
+/// Returns no rows for a table that cannot be read, because the draft is useful without samples.
+async fn fetch(connection: &mut Connection, sql: &str) -> Result<Vec<Row>, SqlError> {
+    match Query::new(sql).rows(connection).await {
+        Err(error) if error.kind != ErrorKind::Unreachable => Ok(Vec::new()),
+        result => result,
+    }
+}
+
+fn line(table: Table<'_>, column: &Column, values: impl Iterator<Item = String>) -> String {
+    let values: Vec<_> = values.collect();
+    comment(&format!("  {}.{}: {}  {}", table.name, column.name, values.join(", "), column.comment))
+}
+
+/// Returns a comment line. Control characters are replaced, so that text from the database cannot end the comment.
+pub(super) fn comment(text: &str) -> String {
+    format!("# {}\n", text.replace(char::is_control, " ").trim_end())
+}

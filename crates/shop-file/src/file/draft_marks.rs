@@ -1,0 +1,65 @@
+//! Marks that `overdue shop init` leaves in a draft: blanks to fill in, and guesses to confirm.
+
+use toml::Spanned;
+
+use super::document::{Document, StepTable};
+use super::parts::BadShopFile;
+use super::source::Source;
+use crate::statement::Statement;
+
+/// Placeholder for a value that only the shop's owner knows.
+pub const BLANK: &str = "…";
+
+/// Comment after a guessed value.
+pub const GUESS: &str = "# GUESS";
+
+/// Key of the file, with its SQL.
+type Entry<'a> = (&'static str, &'a Spanned<String>);
+
+/// Fails with a list of all keys that have a blank. Inside an SQL string or comment, `…` is ordinary text.
+pub(super) fn reject_blanks(source: &Source<'_>, document: &Document) -> Result<(), BadShopFile> {
+    let Document { orders, close, .. } = document;
+    let minutes = Spanned::new(orders.minutes.span(), orders.minutes.get_ref().to_string());
+
+    let mut entries: Vec<Entry<'_>> = vec![
+        ("orders.table", &orders.table),
+        ("orders.id", &orders.id),
+        ("orders.waiting", &orders.waiting),
+        ("orders.paid", &orders.paid),
+        ("orders.created", &orders.created),
+        ("orders.minutes", &minutes),
+        ("orders.amount_minor", &orders.amount_minor),
+        ("orders.currency", &orders.currency),
+        ("close.set", &close.set),
+    ];
+    entries.extend(orders.trades.iter().map(|sql| ("orders.trades", sql)));
+    entries.extend(close.step.iter().flat_map(|step| step_entries(step.get_ref())));
+
+    entries.retain(|(_, sql)| has_blank(sql.get_ref()));
+    entries.sort_by_key(|(_, sql)| sql.span().start);
+    if entries.is_empty() {
+        return Ok(());
+    }
+
+    let lines: Vec<_> =
+        entries.iter().map(|(key, sql)| format!("line {}: {key}", source.line(sql.span().start))).collect();
+    Err(BadShopFile(format!("{} is incomplete; replace each {BLANK} in:\n  {}", source.name, lines.join("\n  "))))
+}
+
+fn step_entries(step: &StepTable) -> impl Iterator<Item = Entry<'_>> {
+    let rows = step.rows.iter().map(|sql| ("close.step.rows", sql));
+    let required = step.must_change.0.iter().map(|sql| ("close.step.must_change", sql));
+    let optional = step.may_change.0.iter().map(|sql| ("close.step.may_change", sql));
+
+    rows.chain(required).chain(optional)
+}
+
+fn has_blank(sql: &str) -> bool {
+    sql.contains(BLANK) && Statement::parse(sql, 0).is_ok_and(|statement| statement.mentions(BLANK))
+}
+
+/// Returns the keys that are still marked as guesses.
+pub(super) fn guessed_keys(text: &str) -> Vec<String> {
+    let marked = text.lines().map(str::trim).filter(|line| line.contains(GUESS) && !line.starts_with('#'));
+    marked.filter_map(|line| Some(line.split_once('=')?.0.trim().to_owned())).collect()
+}
