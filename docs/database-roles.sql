@@ -136,13 +136,14 @@ grant update (due_at) on timers to overdue_console;
 grant insert, update on processes, process_minutes, minute_totals, probes, operator_actions, checks to overdue_console;
 grant delete on processes to overdue_console;
 
--- Watch: every process compares its mode with that of the deployment, and the first one switches it.
+-- Watch: every process compares its mode with that of the deployment. Operators switch it, and so does a start with --watch.
 grant select on watch_mode to overdue_relay, overdue_worker, overdue_webhooks, overdue_operator;
 grant execute on function overdue_switch_mode to overdue_relay, overdue_worker, overdue_webhooks, overdue_console;
 grant select, insert, update on watched_orders to overdue_relay, overdue_worker;
 grant select, insert, update on watched_trades to overdue_worker;
 grant update (armed_at, listed_at, closing_problem) on watch_mode to overdue_worker;
-grant select, delete on watched_orders, watched_trades to overdue_operator;
+grant select, delete on watched_orders, watched_trades, watch_history to overdue_operator;
+grant execute on function overdue_set_mode to overdue_operator;
 
 -- Health and metrics (`--listen`) read these in every process.
 grant select (created_at, event, events) on outbox to overdue_worker, overdue_api;

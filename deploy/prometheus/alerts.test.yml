@@ -284,6 +284,32 @@ tests:
               description: 'The payment gateway rejects Overdue''s settings or does not answer. The worker''s log names the fault. Orders with a payment at this gateway stay pending.'
   - interval: 1m
     input_series:
+      - series: 'overdue_paid_orders_without_payment{gateway="wechat"}'
+        values: '12x10'
+      - series: 'overdue_paid_orders_without_payment_ratio{gateway="wechat"}'
+        values: '0.06x10'
+      - series: 'overdue_paid_orders_without_payment{gateway="alipay"}'
+        values: '2x10'
+      - series: 'overdue_paid_orders_without_payment_ratio{gateway="alipay"}'
+        values: '1x10'
+      - series: 'overdue_paid_orders_without_payment{gateway="http"}'
+        values: '8x10'
+      - series: 'overdue_paid_orders_without_payment_ratio{gateway="http"}'
+        values: '0.04x10'
+      - series: 'overdue_paid_orders_without_payment{gateway="none"}'
+        values: '60x10'
+      - series: 'overdue_paid_orders_without_payment_ratio{gateway="none"}'
+        values: '0.3x10'
+    alert_rule_test:
+      - eval_time: 7m
+        alertname: OverduePaidOrdersWithoutPayment
+        exp_alerts:
+          - exp_labels: { severity: critical, gateway: wechat }
+            exp_annotations:
+              summary: 'Paid orders have no payment at their gateway'
+              description: '12 recent paid orders have no payment (gateway: wechat). If the shop has changed its trade numbers, paid orders can close. Run `overdue doctor`.'
+  - interval: 1m
+    input_series:
       - series: 'overdue_shop_time_offset_seconds{fitting_time_zone="+08:00"}'
         values: '-28800x10'
       - series: 'overdue_shop_time_offset_seconds{fitting_time_zone="none"}'
@@ -413,6 +439,7 @@ tests:
       - { eval_time: 80m, alertname: OverdueGatewayFaults, exp_alerts: [] }
       - { eval_time: 80m, alertname: OverdueGatewayCircuitOpen, exp_alerts: [] }
       - { eval_time: 80m, alertname: OverdueRefundsNeedPerson, exp_alerts: [] }
+      - { eval_time: 80m, alertname: OverduePaidOrdersWithoutPayment, exp_alerts: [] }
       - { eval_time: 80m, alertname: OverdueShopTimeZoneWrong, exp_alerts: [] }
       - { eval_time: 80m, alertname: OverduePoolExhausted, exp_alerts: [] }
       - { eval_time: 80m, alertname: OverdueWaitsForServer, exp_alerts: [] }

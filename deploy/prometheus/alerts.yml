@@ -159,6 +159,13 @@ groups:
         annotations:
           summary: 'Refunds need an operator'
           description: '{{ $value }} refunds are blocked until an operator decides. Run `overdue refunds list --state needs_person`.'
+      - alert: OverduePaidOrdersWithoutPayment
+        expr: 'max by (gateway) (overdue_paid_orders_without_payment > 2 and (overdue_paid_orders_without_payment_ratio{gateway!="none"} > 0.05 or overdue_paid_orders_without_payment_ratio > 0.5))'
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: 'Paid orders have no payment at their gateway'
+          description: '{{ $value }} recent paid orders have no payment (gateway: {{ $labels.gateway }}). If the shop has changed its trade numbers, paid orders can close. Run `overdue doctor`.'
       - alert: OverdueShopTimeZoneWrong
         expr: 'max by (fitting_time_zone) (abs(overdue_shop_time_offset_seconds)) > 0'
         for: 1m

@@ -1,5 +1,29 @@
 -- The watch: the switch between watching and closing, and the guard that refuses changes meanwhile.
 
+-- Sets the mode for `overdue watch start` and `overdue go-live`, while processes run. Returns true, or null as `overdue_switch_mode` does.
+create or replace function overdue_set_mode(watches boolean) returns boolean language plpgsql security definer as $$
+declare
+    is_watching boolean;
+begin
+    lock table watch_mode in exclusive mode;
+    is_watching := exists (select from watch_mode where ended_at is null);
+
+    if watches and not is_watching then
+        if overdue_add_guard() then
+            return null;
+        end if;
+        perform overdue_begin_watch();
+    elsif is_watching and not watches then
+        update watch_mode set by_command = false;
+        perform overdue_end_watch();
+    end if;
+
+    update watch_mode set by_command = true;
+    return true;
+end
+$$;
+revoke execute on function overdue_set_mode from public;
+
 -- Begins the watch if `watches` is true, and otherwise ends it. Returns true if the database is then in that mode, and false if a process
 -- of the other mode was seen within `silent_after`. Returns null after adding one trigger of the guard: the caller then calls again, so
 -- that each transaction locks only one of the guarded tables.
@@ -9,7 +33,7 @@ begin
     lock table watch_mode in exclusive mode;
     if watches = exists (select from watch_mode where ended_at is null) then
         return true;
-    elsif exists (select from processes where seen_at > clock_timestamp() - silent_after) then
+    elsif exists (select from processes where seen_at > clock_timestamp() - silent_after and (watches or not follows_mode)) then
         return false;
     elsif watches then
         if overdue_add_guard() then
@@ -26,12 +50,21 @@ $$;
 -- Begins the watch. Programs from before migration 29 do not support the watch and would close orders. The function therefore raises
 -- `oldest_program` of that migration to 29, which keeps them from starting.
 create or replace function overdue_begin_watch() returns void language plpgsql as $$
+declare
+    previous constant integer := coalesce((select number from watch_mode), 0);
 begin
     while overdue_add_guard() loop
     end loop;
+
+    insert into watch_history (number, source, record)
+    select previous, 'watch_mode', to_jsonb(m) from watch_mode m
+    union all select previous, 'watched_orders', jsonb_strip_nulls(to_jsonb(o)) from watched_orders o
+    union all select previous, 'watched_trades', jsonb_strip_nulls(to_jsonb(t)) from watched_trades t;
     delete from watch_mode;
     truncate watched_orders, watched_trades;
-    insert into watch_mode (is_first) select not exists (select from idempotency_keys) and not exists (select from refunds);
+
+    insert into watch_mode (number, is_first)
+    select previous + 1, not exists (select from idempotency_keys) and not exists (select from refunds);
     -- Trades of orders that Overdue has ended may still be paid, and the watch reports that.
     insert into watched_orders (order_id, next_read_at)
     select distinct p.order_id, statement_timestamp() from payments p, watch_mode m
@@ -49,12 +82,19 @@ declare
     cut constant timestamptz := now - interval '1 hour';
     is_remote constant boolean := exists (select from order_book where is_elsewhere);
 begin
+    -- This also stops programs from before migration 37, which end any watch when they start alone.
+    if exists (select from watch_mode where by_command) then
+        raise exception using errcode = 'OV007', message = 'Overdue only watches until an operator runs `overdue go-live`';
+    end if;
+
     update watch_mode
     set ended_at = now, armed_at = null, (closed_at_once, held) = (
-        select count(*) filter (where at >= cut), count(*) filter (where at < cut)
-        from (select payment_deadline as at from orders where not is_remote and status = 'pending' and payment_deadline < now
+        select count(*) filter (where at >= cut and not stays_open), count(*) filter (where at < cut)
+        from (select id::text collate "C" as id, payment_deadline as at from orders where not is_remote and status = 'pending' and payment_deadline < now
               union all
-              select payment_deadline from watched_orders where is_remote and status = 'pending' and payment_deadline < now) due);
+              select order_id, payment_deadline from watched_orders where is_remote and status = 'pending' and payment_deadline < now) due,
+        lateral (select exists (select from watched_orders w
+                                where w.order_id = due.id and (w.transaction_id is not null or w.problem_kind = 'order')) as stays_open) seen);
     if exists (select from order_book where not is_elsewhere) then
         -- Finds the orders for which no stock is reserved.
         perform overdue_first_start();

@@ -8,7 +8,7 @@ use tokio::process::Command;
 
 use crate::shop::{Shop, output_of};
 
-const USABLE: &str = "The file can be used";
+const USABLE: &str = "No test failed";
 
 /// Folder with the CAs `own.pem` and `other.pem`, and a certificate for `localhost` that the first has signed.
 struct Certificates(PathBuf);

@@ -6,7 +6,7 @@ use crate::shop::Shop;
 use crate::watch::add_order;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_shop_is_only_watched_until_close_is_given() {
+async fn a_shop_is_only_watched_until_close_or_go_live() {
     let world = World::without_broker().await;
     let shop = Shop::open(&world, "mall").await;
     shop.allow_backdating();
@@ -31,6 +31,14 @@ async fn a_shop_is_only_watched_until_close_is_given() {
     let dev = start(&["--close"]).await;
     let status = async || shop.texts("select concat(status) from oms_order where id = 201").await;
     eventually("the order is closed", async || status().await == ["4"]).await;
+    dev.stop().await;
+
+    add_order(&shop, 202, 130.0).await;
+    let dev = start(&[]).await;
+    eventually("the watch has the next order", async || report().await.contains(r#""id": "202""#)).await;
+    folder.second_terminal("overdue go-live --force").await;
+    let status = async || shop.texts("select concat(status) from oms_order where id = 202").await;
+    eventually("the running process closes it", async || status().await == ["4"]).await;
     dev.stop().await;
     world.close().await;
 }

@@ -10,14 +10,17 @@
 mod bulk_updates;
 mod checks;
 mod closes;
+mod compare;
 mod connections;
 mod costs;
 mod demo;
 mod dev;
+mod drafts;
 mod equivalence;
 mod faults;
 mod identity;
 mod locks;
+mod paid_orders;
 mod payment_outcomes;
 mod payments;
 mod previews;

@@ -6,7 +6,7 @@ use tests::World;
 use crate::shop::{Shop, close, output_of};
 use crate::small_shop::{ITEMS, RESTOCK, due_orders, step};
 
-const USABLE: &str = "The file can be used";
+const USABLE: &str = "No test failed";
 const UPSERT: &str = "insert into skus (id) values (:sku) on duplicate key update stock = stock + :quantity";
 
 /// Returns the output of the check, with single spaces between words.

@@ -199,7 +199,7 @@ impl Shop {
     }
 }
 
-fn database(file: ShopFile, url: &str) -> Arc<dyn Connector> {
+pub(crate) fn database(file: ShopFile, url: &str) -> Arc<dyn Connector> {
     let url = MySqlUrl::parse(&url.to_owned().into()).unwrap();
     mysql::connector(file, Some(url), None).unwrap()
 }

@@ -45,7 +45,7 @@ async fn a_shop_that_writes_utc_loses_no_order_and_learns_the_right_zone() {
     let shop = empty_mall(&world).await;
     place(&shop, &[1], 480).await;
     let check = output_of(shop.command(&world, &["shop", "check", &shop.file()])).await;
-    assert!(check.contains("not verified") && check.contains(r#"time_zone = "+00:00""#), "{check}");
+    assert!(check.contains("Not verified:\n- `time_zone`") && check.contains(r#"time_zone = "+00:00""#), "{check}");
     let process = start(&shop, &world, &[("OVERDUE_LISTEN", "127.0.0.1:0")]).await;
     process.says("until new orders have confirmed `time_zone`").await;
 

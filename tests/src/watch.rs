@@ -12,7 +12,7 @@ use crate::World;
 const OPERATIONAL: &str =
     "{checks, gateways, minute_totals, operator_actions, order_book, order_trail, outbox, overdue_migrations,
     parked, process_minutes, processes, registered_services, shop_sightings, timers, watch_mode, watched_orders,
-    watched_trades}";
+    watched_trades, watch_history}";
 
 /// Report of `overdue watch --json`, with all its orders.
 #[derive(Debug)]

@@ -15,6 +15,7 @@ mod loading;
 mod monitoring;
 mod order_lists;
 mod order_triggers;
+mod paid_orders;
 mod parked;
 mod paying;
 mod payment_entries;

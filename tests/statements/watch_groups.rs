@@ -1,7 +1,7 @@
 //! `watch/groups.sql`: the orders that each group of the report of a watch lists.
 
 use database::Purpose;
-use store::{Comparison, OrderGroup};
+use store::{Comparison, OrderGroup, WatchRecords};
 use tests::World;
 
 use crate::rows::arrange;
@@ -22,7 +22,7 @@ async fn report(world: &World, common: &str, cases: &[(&str, &str)]) -> Comparis
         }
     }
     arrange(world, &statements).await;
-    store::compare(&world.client(1, Purpose::Shop), None, 100).await.unwrap()
+    store::compare(&world.client(1, Purpose::Shop), WatchRecords::Latest, None, 100).await.unwrap()
 }
 
 fn ids(group: &OrderGroup) -> Vec<&str> {
@@ -48,7 +48,7 @@ async fn the_report_sorts_decided_orders_by_their_fate_in_the_shop() {
     let report = report(&world, "decision = 'close', gateway = 'wechat'", &cases).await;
     assert_eq!(ids(&report.also_closed), ["cancelled", "closed", "closed-with-money", "deleted"]);
     assert_eq!(ids(&report.never_closed), ["pending"]);
-    assert_eq!(ids(&report.closed_although_paid), ["closed-with-money"]);
+    assert_eq!(ids(&report.paid_around_close), ["closed-with-money"]);
     assert_eq!(ids(&report.paid_afterwards), ["closed-with-money", "paid", "paid-at-gateway"]);
     assert_eq!(ids(&report.missed_payments), ["missed"]);
     world.close().await;
@@ -134,5 +134,36 @@ async fn an_order_is_undecided_if_overdue_had_ten_minutes_for_it_and_nothing_exp
         ("just-seen", "seen_at = now() - interval '9 minutes'"),
     ];
     assert_eq!(ids(&report(&world, "", &cases).await.undecided), ["undecided"]);
+    world.close().await;
+}
+
+#[tokio::test]
+async fn the_job_is_blamed_only_for_overdue_orders_that_were_paid_before_their_close() {
+    let world = World::without_broker().await;
+    let closed = "status = 'closed', transaction_id = 't', was_due = true, paid_at = payment_deadline + '1 minute',
+                  pending_at = payment_deadline + '5 minutes', ended_at = payment_deadline + '6 minutes'";
+    let cases = [
+        ("paid-first", ""),
+        ("found-while-pending", "decision = 'pay', paid_at = null"),
+        ("with-a-stored-close", "was_due = false, pending_at = ended_at"),
+        ("paid-later", "paid_at = ended_at + '1 second'"),
+        ("between-readings", "paid_at = pending_at + '30 seconds'"),
+        ("same-second", "paid_at = date_trunc('second', pending_at)"),
+        ("cancelled", "was_due = false, pending_at = null, ended_at = payment_deadline + '1 second'"),
+        ("read-after-an-outage", "was_due = false, pending_at = null"),
+        ("with-that-status", "was_due = false, pending_at = null, status = 'cancelled'"),
+        ("returned", "was_paid = true"),
+        ("unpaid", "transaction_id = null"),
+        ("pending", "status = 'pending'"),
+    ];
+
+    let report = report(&world, closed, &cases).await;
+    assert_eq!(ids(&report.closed_although_paid), ["found-while-pending", "paid-first", "with-a-stored-close"]);
+    assert_eq!(ids(&report.paid_after_close), ["paid-later"]);
+    assert_eq!(ids(&report.cancelled_with_payment), ["cancelled", "with-that-status"]);
+    assert_eq!(ids(&report.paid_around_close), ["between-readings", "read-after-an-outage", "same-second"]);
+
+    arrange(&world, "insert into order_book (is_elsewhere, place) values (true, 'shop.orders')").await;
+    assert_eq!(ids(&self::report(&world, closed, &cases).await.cancelled_with_payment), ["cancelled"]);
     world.close().await;
 }

@@ -2,8 +2,9 @@
 
 use database::Purpose;
 use sqlx::AssertSqlSafe;
-use store::Mode;
+use store::{Mode, OrderStore as _, StoreError, WatchLog};
 use tests::World;
+use watch::{OrderReader, WatchingStore};
 
 use crate::rows::{HOUR, arrange, orders, texts};
 
@@ -107,5 +108,69 @@ async fn a_watch_adds_no_trigger_to_a_view_or_to_a_table_for_which_its_user_lack
     let tables: Vec<String> = find.fetch_all(&mut *transaction).await.unwrap();
     transaction.rollback().await.unwrap();
     assert_eq!(tables, ["payments"]);
+    world.close().await;
+}
+
+#[tokio::test]
+async fn the_switch_that_older_programs_call_does_not_end_a_stored_watch() {
+    let world = World::without_broker().await;
+    let client = world.client(1, Purpose::Shop);
+    store::set_mode(&client, Mode::Watching).await.unwrap();
+
+    switch(&world, Mode::Watching).await;
+    assert!(is_refused(&world, "select overdue_switch_mode(false, '0')").await);
+    assert!(is_refused(&world, "select overdue_end_watch()").await);
+
+    store::set_mode(&client, Mode::Closing).await.unwrap();
+    let ended = store::watch_period(&client).await.unwrap().unwrap();
+    assert_eq!(ended.mode(), Mode::Closing);
+
+    store::set_mode(&client, Mode::Closing).await.unwrap();
+    assert_eq!(store::watch_period(&client).await.unwrap(), Some(ended));
+    world.close().await;
+}
+
+#[tokio::test]
+async fn a_following_process_prevents_only_the_start_of_a_watch() {
+    let world = World::without_broker().await;
+    switch(&world, Mode::Watching).await;
+    let follower = "insert into processes (id, host, pid, version, roles, started_at, follows_mode)
+                    values (gen_random_uuid(), 'host', 7, '1', '{relay}', now(), true)";
+    arrange(&world, follower).await;
+
+    switch(&world, Mode::Closing).await;
+    assert!(!store::switch_mode(&world.client(1, Purpose::Shop), Mode::Watching, HOUR).await.unwrap());
+    world.close().await;
+}
+
+#[tokio::test]
+async fn paid_and_parked_orders_do_not_count_as_closing_at_the_end_of_a_watch() {
+    let world = World::without_broker().await;
+    orders(&world, "unpaid paid parked", "pending", "-1 minute").await;
+    switch(&world, Mode::Watching).await;
+    let records = "insert into watched_orders (order_id, transaction_id, problem_kind)
+                   values ('unpaid', null, 'gateway'), ('paid', 't', null), ('parked', null, 'order')";
+    arrange(&world, records).await;
+
+    switch(&world, Mode::Closing).await;
+    assert_eq!(world.number("select closed_at_once from watch_mode").await, 1);
+    world.close().await;
+}
+
+#[tokio::test]
+async fn a_process_that_has_not_yet_followed_the_end_of_a_watch_records_nothing() {
+    let world = World::without_broker().await;
+    let client = world.client(1, Purpose::Settle);
+    orders(&world, "due", "pending", "-1 minute").await;
+    switch(&world, Mode::Watching).await;
+    let stale = store::watch_period(&client).await.unwrap().unwrap();
+    switch(&world, Mode::Closing).await;
+
+    WatchLog::new(client.clone()).record_armed(&stale).await.unwrap();
+    assert_eq!(world.number("select count(armed_at) from watch_mode").await, 0);
+
+    let loaded =
+        WatchingStore::for_messages(OrderReader::new(&client, None)).load(&["due".parse().unwrap()], None).await;
+    assert!(matches!(loaded, Err(StoreError::Unavailable(_))), "{loaded:?}");
     world.close().await;
 }

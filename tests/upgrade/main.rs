@@ -133,7 +133,15 @@ async fn of_two_versions_the_one_before_closes_nothing_during_a_watch() {
         }
     }
 
-    world.execute("select overdue_end_watch()").await;
+    // Alone and without --watch, it would end a watch that no operator has stored.
+    assert!(world.overdue(&["watch", "start"]).await.status.success());
+    if !output_of(&["go-live", "--help"]).await.status.success() {
+        world.execute("delete from processes").await;
+        assert!(!output_of(&["run"]).await.status.success());
+    }
+    assert_eq!(world.number("select count(ended_at) from watch_mode").await, 0);
+
+    assert!(world.overdue(&["go-live", "--force"]).await.status.success());
     let old = before.starts(&world).await;
     world.becomes(&order.id, "closed").await;
     old.stop().await;

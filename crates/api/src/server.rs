@@ -25,8 +25,9 @@ use trace::Throttle;
 use crate::client_timeout::{ClientLimits, ClientTimeout, RequestState};
 use crate::router::not_ready;
 
-/// Open port that accepts connections.
-pub struct Listener(TcpListener);
+/// Open port that accepts connections. It closes when its last clone is dropped.
+#[derive(Clone)]
+pub struct Listener(Arc<TcpListener>);
 
 /// Maximum number of connections. Further ones wait until they are accepted.
 const CONNECTIONS_MAX: usize = 1024;
@@ -55,7 +56,7 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
 impl Listener {
     /// Opens a port at this address.
     pub async fn bind(address: SocketAddr) -> io::Result<Self> {
-        Ok(Self(TcpListener::bind(address).await?))
+        Ok(Self(Arc::new(TcpListener::bind(address).await?)))
     }
 
     /// Returns the address of the port.

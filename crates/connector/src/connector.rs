@@ -7,6 +7,7 @@ use finding::Finding;
 use order::OrderId;
 use time::{Duration, OffsetDateTime};
 
+use crate::comparison::{CloseComparison, CompareRequest};
 use crate::error::ConnectorError;
 use crate::orders::{MissedPayment, OrderLookup, Trade};
 use crate::outcome::{Outcome, Verdicts};
@@ -62,6 +63,12 @@ pub trait Connector: Send + Sync + 'static {
     /// Tests the setup by closing these orders, or else some waiting ones, and rolling back. `gateways` names the
     /// gateways that the caller can query.
     async fn check(&self, ids: &[OrderId], gateways: &[String]) -> Result<Report, ConnectorError>;
+
+    /// Closes orders and rolls back, waits until the shop ends them itself, and compares the changes of both.
+    async fn compare(&self, request: CompareRequest<'_>) -> Result<CloseComparison, ConnectorError>;
+
+    /// Returns the most recent paid orders.
+    async fn newest_paid(&self, orders_max: usize) -> Result<Vec<OrderId>, ConnectorError>;
 }
 
 /// Settings of a connector.

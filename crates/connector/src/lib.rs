@@ -1,18 +1,22 @@
 //! Interface to the orders in an external shop's database. Workers, the search, the watch, `doctor` and the readiness
 //! probe use only [`Connector`], so they depend on neither a driver nor the shop file. `sql-connector` implements it.
 
+mod comparison;
 mod connector;
 mod error;
 mod orders;
 mod outcome;
 mod report;
+mod row_change;
 mod search;
 mod shop_view;
 
+pub use self::comparison::{Agreement, CloseComparison, CloseDiff, CompareRequest};
 pub use self::connector::{Connector, Profile};
 pub use self::error::{ConnectorError, ErrorKind};
 pub use self::orders::{MissedPayment, OrderLookup, OrderTimes, TableOrder, Trade};
 pub use self::outcome::{NoVerdict, Outcome, Verdicts};
-pub use self::report::{PlannedStatement, Report, RowChange, RowChangeKind, Severity, Trial};
+pub use self::report::{PlannedStatement, Report, Severity, Trial};
+pub use self::row_change::{ColumnChange, RowChange, RowChangeKind};
 pub use self::search::{FoundOrder, FoundOrders, OrderFeed, OrderTerms, TablePart};
 pub use self::shop_view::{ShopRecord, ShopView};

@@ -2,11 +2,12 @@
 
 use std::fmt::Display;
 
-use finding::Finding;
+use finding::{Evidence, Finding};
 use order::OrderId;
 use time::OffsetDateTime;
 
 use crate::orders::TableOrder;
+use crate::row_change::RowChange;
 
 /// Result of testing a shop file against its database, as `overdue shop check` prints it.
 #[derive(Debug, Clone, Default)]
@@ -18,6 +19,10 @@ pub struct Report {
     /// Mistakes that keep orders from being closed, and facts that are worth knowing. A problem begins with
     /// file and line, if a line is concerned.
     pub findings: Vec<(Severity, Finding)>,
+    /// Statements that the check has confirmed.
+    pub verified: Vec<String>,
+    /// Points that it could not test.
+    pub not_verified: Vec<Finding>,
     /// Orders that were closed in transactions that were rolled back.
     pub trials: Vec<Trial>,
     /// Statements of the close, by line.
@@ -52,31 +57,6 @@ pub struct Trial {
     pub changes: Vec<RowChange>,
 }
 
-/// Row that a close has changed.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct RowChange {
-    /// Name of the table.
-    pub table: String,
-    /// Values of the primary key. Empty if the rows cannot be shown; `columns` then has only a summary.
-    pub key: String,
-    /// Kind of the change.
-    pub kind: RowChangeKind,
-    /// Columns that differ, with their values before and after. `None` is null, or the value of a row that does not
-    /// exist.
-    pub columns: Vec<(String, Option<String>, Option<String>)>,
-}
-
-/// Kind of a change.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum RowChangeKind {
-    /// The row was there before and after.
-    Changed,
-    /// The row is new.
-    Added,
-    /// The row is gone.
-    Deleted,
-}
-
 /// Way in which a statement of the file runs when several orders close together.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PlannedStatement {
@@ -104,6 +84,13 @@ impl Report {
     #[must_use]
     pub fn has_faults(&self) -> bool {
         self.faults().next().is_some()
+    }
+
+    /// Returns the conclusions, without the notes.
+    #[must_use]
+    pub fn evidence(&self) -> Evidence {
+        let failed = self.faults().cloned().collect();
+        Evidence { verified: self.verified.clone(), failed, not_verified: self.not_verified.clone() }
     }
 
     /// Adds a mistake on this line. The same mistake is added once.

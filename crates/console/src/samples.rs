@@ -36,6 +36,7 @@ pub(crate) fn process() -> ProcessRow {
         roles: ["relay", "worker", "sweep"].map(str::to_owned).into(),
         started_at: now(),
         is_first: false,
+        follows_mode: false,
         sweep_leader: true,
         held_orders: 318,
         counters: BTreeMap::new(),

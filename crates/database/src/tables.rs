@@ -2,7 +2,7 @@
 //! other table in their place.
 
 /// Overdue's tables. Those of [`SHOP_TABLES`] may be views over a shop's own.
-pub(crate) const TABLES: [&str; 36] = [
+pub(crate) const TABLES: [&str; 37] = [
     "api_requests",
     "checks",
     "freed_stock",
@@ -35,6 +35,7 @@ pub(crate) const TABLES: [&str; 36] = [
     "shop_sightings",
     "timers",
     "unreserved_orders",
+    "watch_history",
     "watch_mode",
     "watched_orders",
     "watched_trades",

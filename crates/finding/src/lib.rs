@@ -16,9 +16,32 @@ pub struct Finding {
     pub advice: String,
 }
 
+/// Result of a check. A point that could not be tested counts neither as verified nor as failed.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+pub struct Evidence {
+    /// Statements that the check has confirmed.
+    pub verified: Vec<String>,
+    /// Problems, each with its fix.
+    pub failed: Vec<Finding>,
+    /// Untested points, each with the way to test it.
+    pub not_verified: Vec<Finding>,
+}
+
+impl Evidence {
+    /// Adds the results of another check.
+    pub fn merge(&mut self, other: Self) {
+        self.verified.extend(other.verified);
+        self.failed.extend(other.failed);
+        self.not_verified.extend(other.not_verified);
+    }
+}
+
 /// Result of `overdue doctor`, as it is printed, and stored for the console.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Diagnosis {
+    /// Statements that were confirmed.
+    #[serde(default)]
+    pub verified: Vec<String>,
     /// Faults.
     pub findings: Vec<Finding>,
     /// Facts about the servers that are worth knowing, but are no faults.
@@ -27,6 +50,15 @@ pub struct Diagnosis {
     /// Checks that were impossible, with the reason.
     #[serde(default)]
     pub unchecked: Vec<String>,
+}
+
+impl Diagnosis {
+    /// Adds the results of a check.
+    pub fn merge(&mut self, evidence: Evidence) {
+        self.verified.extend(evidence.verified);
+        self.findings.extend(evidence.failed);
+        self.unchecked.extend(evidence.not_verified.iter().map(Finding::to_string));
+    }
 }
 
 /// Maximum number of objects with the same fault that are listed one by one.

@@ -52,6 +52,19 @@ impl Dialect for MySqlDialect {
         }
     }
 
+    /// Concatenates bytes, because collations may not be compatible. Long values are hashed first, so that the result
+    /// stays below `max_allowed_packet`.
+    fn hash(&self, columns: &[&Column]) -> String {
+        let part = |column: &&Column| {
+            let name = quoted(&column.name);
+            let is_long = ["text", "blob", "json"].iter().any(|kind| column.type_name.contains(kind));
+            let value = if is_long { format!("crc32({name})") } else { name };
+            format!("ifnull(cast({value} as binary), x'00')")
+        };
+
+        format!("crc32(concat_ws(x'1f', {}))", columns.iter().map(part).collect::<Vec<_>>().join(", "))
+    }
+
     /// Names the tables, because MySQL 8 requires a write privilege on each table that a query locks.
     fn for_update(&self, tables: &[&TableUse]) -> String {
         let aliases: Vec<String> = tables.iter().map(|table| quoted(&table.alias)).collect();

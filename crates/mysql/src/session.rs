@@ -5,6 +5,7 @@ use finding::Finding;
 use shop_file::{Query, Row, Table, TableName};
 use sql_connector::{
     Account, Dialect, Executed, FullRead, LockWait, NoWait, ResultColumn, Rollback, ServerInfo, Session, SqlError,
+    TableStatus,
 };
 use sqlx::mysql::MySqlConnection;
 use sqlx::{
@@ -69,6 +70,19 @@ impl Session for MySqlSession {
         self.run("BEGIN").await.map(drop)
     }
 
+    async fn begin_snapshot(&mut self) -> Result<(), SqlError> {
+        // One session of a comparison is idle while the other scans a table.
+        self.run("set wait_timeout = 120").await?;
+        self.run("set session transaction isolation level repeatable read").await?;
+
+        self.run("start transaction with consistent snapshot").await?;
+        self.run("savepoint overdue_snapshot").await.map(drop)
+    }
+
+    async fn release_tables(&mut self) -> Result<(), SqlError> {
+        self.run("rollback to savepoint overdue_snapshot").await.map(drop)
+    }
+
     async fn commit(&mut self) -> Result<(), SqlError> {
         raw_text("COMMIT", &mut self.connection).await.map(drop).map_err(commit_error)
     }
@@ -108,6 +122,14 @@ impl Session for MySqlSession {
 
     async fn table(&mut self, name: &TableName) -> Result<Table, SqlError> {
         catalog::table(name, &self.server, &mut self.connection).await
+    }
+
+    async fn list_tables(&mut self, database: Option<&str>) -> Result<Vec<TableStatus>, SqlError> {
+        catalog::list_tables(database, &mut self.connection).await
+    }
+
+    async fn missing_read_grant(&mut self, database: Option<&str>) -> Result<Option<String>, SqlError> {
+        catalog::missing_read_grant(database, &mut self.connection).await
     }
 
     async fn transaction_problems(&mut self, name: &TableName) -> Result<Vec<Finding>, SqlError> {

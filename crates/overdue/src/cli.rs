@@ -79,9 +79,10 @@ pub(crate) enum Command {
     Doctor(Box<doctor::Args>),
     /// Check that orders, payments, stock and messages match; exit 1 if a rule is broken
     Audit(audit::Args),
-    /// Report what Overdue would have done while it watched (`run --watch`); exit 1 if something speaks against
-    /// switching over
+    /// Start a watch, or report what Overdue would have done during it; exit 1 if something blocks going live
     Watch(Box<watch::Args>),
+    /// End the watch, so that Overdue closes orders. Shows what will close; exit 1 if there are blockers
+    GoLive(Box<watch::go_live::Args>),
     /// Print test vectors (JSON) for publishers, services and receivers in other languages
     Vectors(vectors::Args),
     /// Check that the process on this machine is alive; exit 1 if not. For containers without a shell
@@ -136,6 +137,7 @@ impl Command {
             Self::Doctor(args) => doctor::run(&args).await,
             Self::Audit(args) => audit::run(&args).await,
             Self::Watch(args) => watch::run(&args).await,
+            Self::GoLive(args) => watch::go_live::run(&args).await,
             Self::Vectors(args) => vectors::run(&args),
             Self::Healthcheck(args) => healthcheck::run(&args).await,
             Self::Completions(args) => manual::print_completions(&args, Cli::command()),

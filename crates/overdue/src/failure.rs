@@ -5,6 +5,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use broker::{BrokerError, ManagementError, PublishError};
+use connector::{ConnectorError, ErrorKind};
 use database::{DatabaseError, SchemaError, means_busy};
 use shop::{OrderError, SqlError};
 use store::{StoreError, WATCHING};
@@ -35,7 +36,7 @@ pub(crate) enum Kind {
     Unreachable = 3,
     /// The schema or the topology does not fit this version.
     Mismatch = 4,
-    /// The process was stopped before its work was finished.
+    /// The process was stopped before its work was finished, or a comparison reached no conclusion.
     Unfinished = 5,
     /// Any other error.
     Other = 10,
@@ -47,7 +48,8 @@ pub(crate) const EXIT_CODES: &str = "Exit codes:
   2  a setting or an argument is invalid
   3  a server refused access or cannot be reached; `run` waits for servers that cannot be reached
   4  schema or topology does not match this version, or another deployment owns the virtual host
-  5  the shutdown timeout expired before all work was finished (unfinished messages are delivered again)
+  5  the shutdown timeout expired before all work was finished (unfinished messages are delivered again),
+     or `shop compare` reached no conclusion
  10  any other error";
 
 impl Failure {
@@ -219,6 +221,18 @@ impl From<worker::BulkError> for Failure {
             worker::BulkError::Broker(error) => error.into(),
             stopped @ worker::BulkError::Stopped => Self::new(Kind::Unfinished, stopped),
         }
+    }
+}
+
+impl From<ConnectorError> for Failure {
+    /// A mistake in the shop file or the URL is an invalid setting. Denied access and all other errors count as an
+    /// unreachable server.
+    fn from(error: ConnectorError) -> Self {
+        let kind = match error.kind {
+            ErrorKind::Misconfigured if !error.is_access_denied => Kind::Settings,
+            _ => Kind::Unreachable,
+        };
+        Self::new(kind, error)
     }
 }
 

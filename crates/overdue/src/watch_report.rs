@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use finding::Finding;
+use finding::{Diagnosis, Evidence, Finding};
 use futures_util::FutureExt as _;
-use store::Mode;
+use store::{Mode, WatchRecords};
 use watch::{Report, ReportRequest};
 
 use crate::doctor::{self, Scope};
@@ -15,26 +15,48 @@ use crate::servers;
 /// Number of orders that each group of a report lists by default.
 pub(crate) const ORDERS_LISTED: u32 = 10;
 
-/// Returns the report about the present or last watch, or `None` if there was none. During a watch, the findings of
-/// `overdue doctor` are added to the report's obstacles, which are the reasons not to let Overdue close orders yet.
-/// With `within`, the report covers only that much of the recent past. Each group of the report lists at most
-/// `orders_max` orders.
-pub(crate) async fn make(scope: &Scope, within: Option<Duration>, orders_max: u32) -> Result<Option<Report>, Failure> {
+/// Records that a report covers.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Extent {
+    /// Number of the watch. `None` means the present or last one.
+    pub(crate) number: Option<i32>,
+    /// Length of the period at the end of the watch. `None` means all of it.
+    pub(crate) within: Option<Duration>,
+    /// Maximum number of orders that each group lists.
+    pub(crate) orders_max: u32,
+}
+
+impl Default for Extent {
+    fn default() -> Self {
+        Self { number: None, within: None, orders_max: ORDERS_LISTED }
+    }
+}
+
+/// Returns the report about a watch, or `None` if there is no such watch. While it lasts, the report includes the
+/// results of `overdue doctor`.
+pub(crate) async fn make(
+    scope: &Scope,
+    Extent { number, within, orders_max }: Extent,
+) -> Result<Option<Report>, Failure> {
     let client = servers::single_client(&scope.database)?;
-    let Some(period) = store::watch_period(&client).await? else { return Ok(None) };
+    let latest = store::watch_period(&client).await?.map(|period| period.number);
+    let records = number.filter(|_| number != latest).map_or(WatchRecords::Latest, WatchRecords::Earlier);
+    let Some(period) = store::recorded_period(&client, records).await? else { return Ok(None) };
+
     let orders = OrderLocation::of(&scope.shop)?;
     if let Some(conflict) = store::order_location_conflict(&client, orders.registered()).await? {
         return Err(Failure::settings(conflict));
     }
+
     let reader = orders.reader(&client);
-    let request = ReportRequest { reader: &reader, tables: orders.tables(), within, orders_max };
+    let request = ReportRequest { reader: &reader, tables: orders.tables(), records, within, orders_max };
     let mut report = watch::report(period, request).boxed().await?;
+
     if report.period.mode() == Mode::Watching {
-        for finding in Finding::summarize(&doctor::examine(scope, false).boxed().await?.findings) {
-            if !report.obstacles.iter().any(|known: &Finding| known.problem == finding.problem) {
-                report.obstacles.push(finding);
-            }
-        }
+        let Diagnosis { verified, findings, unchecked, .. } = doctor::examine(scope, false).boxed().await?;
+        let not_verified =
+            unchecked.into_iter().map(|text| Finding::new("deployment", text, "overdue doctor")).collect();
+        report.merge(Evidence { verified, failed: Finding::summarize(&findings), not_verified });
     }
     Ok(Some(report))
 }

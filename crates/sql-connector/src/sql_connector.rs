@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    Connector, ConnectorError, FoundOrders, MissedPayment, OrderFeed, OrderLookup, Outcome, Profile, Report, TablePart,
-    Trade, Verdicts,
+    CloseComparison, CompareRequest, Connector, ConnectorError, FoundOrders, MissedPayment, OrderFeed, OrderLookup,
+    Outcome, Profile, Report, TablePart, Trade, Verdicts,
 };
 use finding::Finding;
 use order::OrderId;
@@ -15,7 +15,7 @@ use time::{Duration, OffsetDateTime};
 
 use crate::database::Database;
 use crate::driver::Driver;
-use crate::orders::{Group, paid_with, read, trades};
+use crate::orders::{Group, newest_ids, paid_with, read, trades};
 use crate::search::NewOrders;
 use crate::settle::{Closer, record_payment};
 
@@ -123,6 +123,17 @@ impl Connector for SqlConnector {
 
     async fn check(&self, ids: &[OrderId], gateways: &[String]) -> Result<Report, ConnectorError> {
         Ok(self.database.check(ids, gateways).await?)
+    }
+
+    async fn compare(&self, request: CompareRequest<'_>) -> Result<CloseComparison, ConnectorError> {
+        Ok(crate::compare::compare(&self.database, request).await?)
+    }
+
+    async fn newest_paid(&self, orders_max: usize) -> Result<Vec<OrderId>, ConnectorError> {
+        let reading = self.database.read_at_primary(async |connection, schema| {
+            newest_ids(connection, schema, &schema.file.orders.paid.text, orders_max).await
+        });
+        Ok(reading.await?)
     }
 }
 

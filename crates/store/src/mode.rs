@@ -7,9 +7,10 @@ use database::Client;
 use postgres_from_row::FromRow;
 use serde::Serialize;
 use time::OffsetDateTime;
+use tokio_postgres::types::ToSql;
 
-use crate::StoreError;
 use crate::sql::DatabaseClock;
+use crate::{StoreError, WatchRecords};
 
 /// Mode of a deployment, on which all its processes agree.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -23,6 +24,10 @@ pub enum Mode {
 /// Present or last watch of a deployment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, FromRow)]
 pub struct WatchPeriod {
+    /// Position among the watches of the deployment, from 1.
+    pub number: i32,
+    /// True if `overdue watch start` or `overdue go-live` has set the current mode. Processes then follow it.
+    pub by_command: bool,
     /// Start of the watch.
     #[serde(with = "time::serde::rfc3339")]
     pub begun_at: OffsetDateTime,
@@ -83,10 +88,20 @@ impl WatchPeriod {
 
 /// Returns the present or last watch, or `None` if the deployment has never watched.
 pub async fn watch_period(client: &Client) -> Result<Option<WatchPeriod>, StoreError> {
-    let find = "select begun_at, ended_at, closed_at_once, held, is_first, armed_at is not null as is_armed,
-                       listed_at is not null as is_listed, closing_problem
+    recorded_period(client, WatchRecords::Latest).await
+}
+
+/// Returns the period of a watch, or `None` if there are no such records.
+pub async fn recorded_period(client: &Client, records: WatchRecords) -> Result<Option<WatchPeriod>, StoreError> {
+    let find = "select number, by_command, begun_at, ended_at, closed_at_once, held, is_first,
+                       armed_at is not null as is_armed, listed_at is not null as is_listed, closing_problem
                 from watch_mode where is_only";
-    Ok(client.query_as(find, &[]).await?.pop())
+    Ok(client.query_as(&records.query(find), &[]).await?.pop())
+}
+
+/// Sets the mode as an operator's decision, which running processes follow. Only this function ends such a watch.
+pub async fn set_mode(client: &Client, mode: Mode) -> Result<(), StoreError> {
+    call_switch(client, "select overdue_set_mode($1)", &[&(mode == Mode::Watching)]).await.map(drop)
 }
 
 /// Switches the deployment to this mode. Returns false, and changes nothing, while processes still run in the other
@@ -95,15 +110,19 @@ pub async fn watch_period(client: &Client) -> Result<Option<WatchPeriod>, StoreE
 /// # Errors
 /// [`StoreError`] if the database cannot be changed, or if the clocks differ.
 pub async fn switch_mode(client: &Client, mode: Mode, silent_after: Duration) -> Result<bool, StoreError> {
+    let (watches, silent_s) = (mode == Mode::Watching, silent_after.as_secs_f64());
+    call_switch(client, "select overdue_switch_mode($1, $2 * interval '1 second')", &[&watches, &silent_s]).await
+}
+
+async fn call_switch(client: &Client, switch: &str, arguments: &[&(dyn ToSql + Sync)]) -> Result<bool, StoreError> {
     // This query fails if the clocks of database and process differ. With a wrong clock, running processes could count
     // as stopped, and the wrong orders would be held.
     DatabaseClock::default().query(client).await?;
-    let (watches, silent_s) = (mode == Mode::Watching, silent_after.as_secs_f64());
-    let switch = "select overdue_switch_mode($1, $2 * interval '1 second')";
+
     // A watch needs a guard trigger on several tables, and the function adds one per call. It returns null until all of
     // them exist.
     loop {
-        let row = client.long_transaction(async |client| client.query_one(switch, &[&watches, &silent_s]).await);
+        let row = client.long_transaction(async |client| client.query_one(switch, arguments).await);
         if let Some(is_switched) = row.await?.try_get(0)? {
             return Ok(is_switched);
         }

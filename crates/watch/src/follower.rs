@@ -70,7 +70,7 @@ impl Follower {
                 // get a timeout. Those that were long overdue at the switch stay open nevertheless.
                 None => self.log.arm(&self.log.pending().await?, OffsetDateTime::UNIX_EPOCH).await?,
             }
-            self.log.record_armed().await?;
+            self.log.record_armed(period).await?;
         }
         Ok(())
     }
@@ -102,7 +102,7 @@ impl Follower {
         // report shows whether the shop creates them.
         let is_first = watch_period(client).await?.is_some_and(|period| !period.is_armed);
         self.log.record_found(&new, &[], is_first.then(|| period.first_deadline())).await?;
-        self.log.record_armed().await?;
+        self.log.record_armed(period).await?;
         self.log.record_listed().await?;
         *known = pending.into_iter().map(|order| (order.id, order.deadline)).collect();
         Ok(())

@@ -1,14 +1,16 @@
 //! The watch: all roles run, but Overdue only records what it would do with orders, and compares that with what the
 //! shop does. Begin with [`WatchingStore`], which takes the place of the order store and reaches the orders only
 //! through an [`OrderReader`]. [`Follower`] finds orders and notes how the shop ends them, and `report` makes the
-//! [`Report`].
+//! [`Report`]. [`PaymentTally`] compares the shop's paid orders with the gateways, before and after going live.
 
 mod follower;
+mod paid_orders;
 mod reader;
 mod report;
 mod watching_store;
 
 pub use follower::Follower;
+pub use paid_orders::{PaymentLookup, PaymentTally, Share, recorded_payments};
 pub use reader::OrderReader;
 pub use report::{PendingOrders, Report, ReportRequest, SampledChange, StockSample, report};
 pub use watching_store::WatchingStore;

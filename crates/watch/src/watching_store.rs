@@ -56,6 +56,13 @@ impl OrderStore for WatchingStore {
     async fn load(&self, ids: &[OrderId], gateway: Option<&str>) -> StoreResult<LoadedOrder> {
         let mut reply = self.reader.read(ids, gateway).await?;
         *self.clock() = reply.time;
+
+        // The process follows the end of the watch with a short delay. Until then, it must leave messages to the
+        // workers that close, and must not record their closes as the shop's.
+        if store::watch_period(self.reader.client()).await?.is_some_and(|period| period.ended_at.is_some()) {
+            return Err(StoreError::Unavailable("the watch has ended".to_owned()));
+        }
+
         let (mut readings, mut obstacles) = (HashMap::with_capacity(ids.len()), Vec::new());
         for (id, item) in &reply.items {
             let id = self.reader.stored_id(id);
@@ -119,11 +126,14 @@ impl OrderStore for WatchingStore {
     }
 
     async fn record_unmatched(&self, unmatched: &UnmatchedPayment) -> Result<bool, StoreError> {
-        let id = unmatched.payment.id.clone().filter(|_| unmatched.mismatch != Mismatch::Returned);
-        let obstacle = id.map(|id| Obstacle { id, kind: ObstacleKind::Order, detail: unmatched.problem.clone() });
+        let Some(id) = unmatched.payment.id.clone() else { return Ok(false) };
+        if unmatched.mismatch == Mismatch::Returned {
+            self.log.record_refunded(&self.reader.stored_id(&id)).await?;
+            return Ok(false);
+        }
 
-        self.record_obstacles(obstacle.as_slice()).await?;
-        Ok(obstacle.is_some())
+        self.record_obstacles(&[Obstacle { id, kind: ObstacleKind::Order, detail: unmatched.problem.clone() }]).await?;
+        Ok(true)
     }
 
     async fn record_obstacles(&self, obstacles: &[Obstacle]) -> Result<(), StoreError> {

@@ -20,6 +20,7 @@ fn beat(id: &str, late: Vec<u64>, max_ms: u64, rescued: u64) -> Heartbeat {
         roles: vec!["worker".to_owned()],
         started_at: OffsetDateTime::now_utc(),
         is_first: true,
+        follows_mode: false,
         sweep_leader: false,
         held_orders: 3,
         counters: [("closed".to_owned(), late.iter().sum())].into(),

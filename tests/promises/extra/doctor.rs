@@ -24,7 +24,7 @@ async fn where_nothing_is_wrong_nothing_is_found() {
     .await;
     let text = world.overdue(&["doctor"]).await;
     assert!(String::from_utf8_lossy(&text.stdout).contains("no faults found"), "{text:?}");
-    assert!(String::from_utf8_lossy(&text.stderr).contains("not checked"), "without the management API");
+    assert!(String::from_utf8_lossy(&text.stderr).contains("not verified"), "without the management API");
     roles.kill().await;
     world.close().await;
 }

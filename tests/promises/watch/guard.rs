@@ -92,7 +92,10 @@ async fn ten_thousand_random_orders_and_their_trades_stay_as_they_are() {
     let report = report(&world).await;
     assert_eq!(report.ids("would_close"), expected.unpaid);
     assert_eq!(report.ids("missed_payments"), expected.paid_at_gateway);
-    assert_eq!(report.ids("closed_although_paid"), expected.closed_although_paid);
+    let groups = ["closed_although_paid", "cancelled_with_payment", "paid_around_close"];
+    let mut ended: Vec<_> = groups.iter().flat_map(|group| report.ids(group)).collect();
+    ended.sort();
+    assert_eq!(ended, Vec::from_iter(expected.closed_although_paid.clone()));
     let pending = expected.unpaid.len() + expected.paid_at_gateway.len();
     assert_eq!([&report.0["pending"]["seen"], &report.0["pending"]["in_shop"]], [pending; 2]);
     process.stop().await;

@@ -1,5 +1,6 @@
 //! A deployment that only watches: it changes nothing, reports what it would do, and can be switched over and back.
 
+mod go_live;
 mod guard;
 mod places;
 mod report;

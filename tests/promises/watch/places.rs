@@ -91,7 +91,10 @@ async fn a_service_is_only_read_and_its_orders_get_no_rows_until_the_switch() {
         report.has("closed_although_paid", &["closed-1"]) && report.has("missed_payments", &["missed-1"]),
         "{report:#?}"
     );
-    let pending = json!({ "in_shop": 4, "seen": 4, "with_timeout": 3, "missed": 0, "close_at_once": 2, "held": 1 });
+    let pending = json!({
+        "in_shop": 4, "seen": 4, "with_timeout": 3, "missed": 0, "held": 1,
+        "close_at_once": 1, "closing_ids": ["unpaid-1"], "not_closing": 1,
+    });
     assert_eq!((&report.0["pending"], report.obstacles().as_str()), (&pending, ""));
     process.stop().await;
     assert_eq!((shop.calls("/orders/settle"), shop.calls("/orders/note")), (0, 0));
@@ -99,7 +102,7 @@ async fn a_service_is_only_read_and_its_orders_get_no_rows_until_the_switch() {
     assert_eq!(world.digests().await, before);
 
     let process = start("--watch=false");
-    process.says("2 orders were due in the last hour and close at once; 1 are older").await;
+    process.says("1 orders were due in the last hour and close at once; 1 are older").await;
     let ended = || (shop.status("unpaid-1"), shop.status("missed-1")) == ("closed".to_owned(), "paid".to_owned());
     eventually("both are settled", async || ended()).await;
     eventually("the old one is held", async || {

@@ -45,14 +45,16 @@ async fn each_difference_to_the_shops_job_is_reported_with_its_order() {
     world.execute("update orders set payment_deadline = now() - interval '5 minutes'").await;
     has_recorded(&world, 6, "decision is not null").await;
 
-    for id in [paid_late, paid_after_close] {
-        assert!(simulator.ledger().pay(id), "the trade is still open");
-    }
+    assert!(simulator.ledger().pay(paid_late), "the trade is still open");
     world.execute(&format!("update orders set status = 'paid', paid_at = now() where id = '{paid_late}'")).await;
     world.execute("update inventory set reserved = reserved - 1").await;
     for id in [closed, closed_paid, paid_after_close] {
         close_by_job(&world, id).await;
     }
+    // Gateways report whole seconds, so the payment must be made in a later second than the close.
+    let is_later = "select count(*) from orders where closed_at >= date_trunc('second', clock_timestamp())";
+    eventually("the next second starts", async || world.number(is_later).await == 0).await;
+    assert!(simulator.ledger().pay(paid_after_close), "the trade is still open");
     // Minutes pass, after which orders are read again.
     world.execute("update watched_orders set next_read_at = now()").await;
     eventually("the payments are found", async || {
@@ -69,7 +71,8 @@ async fn each_difference_to_the_shops_job_is_reported_with_its_order() {
     let report = report(&world).await;
     assert!(report.has("would_close", &[closed, forgotten, paid_late, paid_after_close]), "{report:#?}");
     assert!(report.has("also_closed", &[closed, paid_after_close]), "{report:#?}");
-    assert!(report.has("closed_although_paid", &[closed_paid, paid_after_close]), "{report:#?}");
+    assert!(report.has("closed_although_paid", &[closed_paid]), "{report:#?}");
+    assert!(report.has("paid_after_close", &[paid_after_close]), "{report:#?}");
     assert!(report.has("paid_afterwards", &[paid_late, paid_after_close]), "{report:#?}");
     assert!(report.has("missed_payments", &[missed]), "{report:#?}");
     let job_s = "select extract(epoch from max(closed_at - payment_deadline) * 1000)::bigint from orders where transaction_id is null";
@@ -83,11 +86,12 @@ async fn each_difference_to_the_shops_job_is_reported_with_its_order() {
     for part in [
         "2 pending orders seen, 2 in the table",
         "1 that your job never closed",
-        "2 that your job closed although the customer had paid",
+        "1 that your job closed although the customer had paid",
         &format!("19.99 CNY, wechat trade {closed_paid}, transaction {transaction}"),
         "min after the deadline",
         "97 -> 98",
-        "2 orders that were due in the last hour would close at once",
+        "1 order that came due in the last hour would close at once",
+        "1 more would not: paid at the gateway",
         "speak against switching over:\n",
     ] {
         assert!(text.contains(part), "{part}: {text}");

@@ -56,11 +56,14 @@ impl WatchPage {
 
     /// Returns the groups of orders for which Overdue's decision differs from what happened in the shop, each with its
     /// heading.
-    fn differences<'a>(&self, report: &'a Report) -> [(&'static str, &'a OrderGroup); 4] {
+    fn differences<'a>(&self, report: &'a Report) -> [(&'static str, &'a OrderGroup); 7] {
         let (t, comparison) = (self.l.t, &report.comparison);
         [
             (t.watch_never_closed, &comparison.never_closed),
             (t.watch_closed_although_paid, &comparison.closed_although_paid),
+            (t.watch_paid_after_close, &comparison.paid_after_close),
+            (t.watch_cancelled_with_payment, &comparison.cancelled_with_payment),
+            (t.watch_paid_around_close, &comparison.paid_around_close),
             (t.watch_paid_afterwards, &comparison.paid_afterwards),
             (t.watch_missed_payments, &comparison.missed_payments),
         ]

@@ -354,7 +354,8 @@ texts! {
     doctor_help: "Finds problems of this deployment and recommends actions, like the command overdue doctor.", "检查本次部署的问题并给出处理建议，与命令 overdue doctor 相同。";
     audit_help: "Checks orders, stock and payments against each other, like the command overdue audit. It reads whole tables.", "核对订单、库存与支付，与命令 overdue audit 相同。会读取整表。";
     nothing_wrong: "No problems found", "未发现问题";
-    unchecked: "Not checked", "未检查";
+    verified: "Verified", "已验证";
+    unchecked: "Not verified", "未验证";
     rule: "Rule", "规则";
     broken_by: "Violations", "违反数";
     examples: "Examples", "示例";
@@ -373,9 +374,9 @@ texts! {
 
     // Watch.
     watch: "Watch", "观察";
-    watching_banner: "Overdue only watches and changes no order. Closes and payments on these pages are those that it would make.", "Overdue 仅在观察，不更改任何订单。页面上的关闭和支付均为其将会执行的操作。";
+    watching_banner: "Overdue only watches and changes no order. Closes and payments on these pages are those that it would make. Timers still fire.", "Overdue 仅在观察，不更改任何订单。页面上的关闭和支付均为其将会执行的操作。定时器仍会触发。";
     watch_help: "What Overdue would have done, beside what your shop did. `overdue watch --limit 1000` lists more orders.", "Overdue 将会执行的操作与商城实际操作的对比。`overdue watch --limit 1000` 可列出更多订单。";
-    watch_never: "Overdue has never watched here. Start its processes with OVERDUE_WATCH=true.", "Overdue 从未在此观察。请使用 OVERDUE_WATCH=true 启动进程。";
+    watch_never: "Overdue has never watched here. Run `overdue watch start`.", "Overdue 从未在此观察。请运行 `overdue watch start`。";
     watch_begun: "Start of the watch:", "观察开始：";
     watch_ended: "Switch to closing:", "切换为关闭订单：";
     watch_finds: "Does it find all orders?", "能否找到所有订单？";
@@ -389,6 +390,9 @@ texts! {
     watch_differs: "Where do the two differ?", "两者有何不同？";
     watch_never_closed: "Never closed by your job: {}", "商城任务从未关闭：{} 个";
     watch_closed_although_paid: "Closed by your job although the customer had paid: {}", "顾客已支付却被商城任务关闭：{} 个";
+    watch_paid_after_close: "Paid after your job had closed them: {}", "商城任务关闭之后才支付：{} 个";
+    watch_cancelled_with_payment: "Ended by their deadline, usually cancelled by the customer, and with a payment: {}", "到期前已结束（通常由顾客取消）且有付款：{} 个";
+    watch_paid_around_close: "Closed and paid in an unknown sequence: {}", "已关闭且有付款、先后不明：{} 个";
     watch_paid_afterwards: "Paid after Overdue would have closed them: {}", "在 Overdue 将会关闭之后才支付：{} 个";
     watch_missed_payments: "Paid at the gateway and still pending in your shop: {}", "网关已收款但商城仍待支付：{} 个";
     watch_without_timeout: "Due without a message: {}", "到期时没有消息：{} 个";
@@ -403,7 +407,7 @@ texts! {
     watch_column: "Column", "列";
     watch_change: "Change by a close", "关闭带来的变化";
     watch_no_items: "The sampled orders have no items.", "抽样订单没有商品。";
-    watch_no_sample: "No order is pending, so there is no sample.", "没有待支付订单，因此没有样本。";
+    watch_no_sample: "No sampled order would close.", "没有将被关闭的抽样订单。";
     watch_stock_in_service: "Your service changes the stock. Test it with `overdue shop verify`.", "库存由你的服务更改，请用 `overdue shop verify` 测试。";
     watch_sample_failed: "No close could be tried. The findings below give the reason.", "无法试关订单，原因见下方。";
     watch_switch: "Overdue orders at the switch", "切换时的逾期订单";

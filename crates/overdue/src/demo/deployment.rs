@@ -58,7 +58,7 @@ impl Deployment {
         let settings = RoleSettings {
             database: args.database.clone(),
             broker: args.broker.clone(),
-            mode: ModeSettings { watch: args.watch },
+            mode: ModeSettings { watch: args.watch, ..ModeSettings::default() },
             tuning,
             gateways,
             shop,
@@ -79,7 +79,7 @@ impl Deployment {
         });
         let shutdown = CancellationToken::new();
         let roles = tokio::select! {
-            roles = Roles::start(&ROLES, &settings, &http, &lane_settings, &shutdown) => roles?,
+            roles = Roles::start(&ROLES, &settings, &http, &lane_settings, None, &shutdown) => roles?,
             () = closing.cancelled() => return Err(Failure::stopped()),
         };
         if let Some(address) = roles.address {
@@ -96,7 +96,7 @@ impl Deployment {
     /// Stops the roles after they have finished their work.
     pub(super) async fn stop(self) -> Result<(), Failure> {
         self.shutdown.cancel();
-        self.roles.finish(&self.shutdown, SHUTDOWN_TIMEOUT, REPORT_EVERY).await
+        self.roles.finish(SHUTDOWN_TIMEOUT, REPORT_EVERY).await
     }
 }
 

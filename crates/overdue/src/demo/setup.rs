@@ -56,7 +56,9 @@ pub(super) fn refuse_other_machine(args: &Args, is_local: bool, address: &str) -
 
 /// Fails if this database watches the orders of a shop, because the demo would end the watch and close them.
 async fn refuse_watch(client: &Client) -> Result<(), Failure> {
-    if Mode::of(client).await? == Mode::Closing || store::registered_order_location(client).await?.is_none() {
+    let watch = store::watch_period(client).await?.filter(|period| period.mode() == Mode::Watching);
+    let has_shop = store::registered_order_location(client).await?.is_some();
+    if !watch.is_some_and(|watch| watch.by_command || has_shop) {
         return Ok(());
     }
     let advice = "Overdue watches a shop on this database: use a separate database and virtual host for the demo";

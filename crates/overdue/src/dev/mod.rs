@@ -75,7 +75,7 @@ fn complete_settings(args: &mut Args) -> Result<(), Failure> {
         return Err(Failure::settings("--close contradicts --watch (OVERDUE_WATCH): remove one of them"));
     }
 
-    roles.mode.watch |= roles.shop.is_set() && !args.close;
+    roles.mode.watch_first = roles.shop.is_set() && !args.close;
     http.listen_locally_by_default();
 
     roles.shop.tables()?;
@@ -98,7 +98,7 @@ async fn serve(
 
     let starting = async {
         prepare_servers(run).await?;
-        let started = Roles::start(&run.only, &run.roles, &run.http, &run.lanes, shutdown).await;
+        let started = Roles::start(&run.only, &run.roles, &run.http, &run.lanes, None, shutdown).await;
         started.map_err(|failure| failure.with_advice(FRESH_START))
     };
     let roles = match shutdown.run_until_cancelled(starting).await.unwrap_or_else(|| Err(Failure::stopped())) {
@@ -107,11 +107,11 @@ async fn serve(
     };
 
     let address = roles.address.context("the HTTP server has no address")?;
-    let summary = summary::summary(&args, address, state.ports);
+    let summary = summary::summary(&args, roles.mode, address, state.ports);
     directory.describe(Some(Ready { summary: summary.clone(), exports: args.given.exports(state, address) }))?;
     print(format_args!("\n{summary}\n\nPress Ctrl-C to stop."));
 
-    roles.finish(shutdown, run.shutdown_timeout.0, run.report_every.0).await
+    run::supervise(roles, run, shutdown).await
 }
 
 /// Advice after a failed start. Errors suggest commands that need the servers, but these stop with `overdue dev`.

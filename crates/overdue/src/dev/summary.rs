@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use local::{Ports, shell_quote};
+use store::Mode;
 
 use super::args::{Args, DEFAULT_DIRECTORY};
 
@@ -12,10 +13,10 @@ const CREATE_AN_ORDER: &str = "overdue stock add tea 10
   sleep 6; overdue order show A-1";
 
 /// Returns the mode, the addresses, and the commands to try next.
-pub(super) fn summary(args: &Args, address: SocketAddr, ports: Ports) -> String {
+pub(super) fn summary(args: &Args, mode: Mode, address: SocketAddr, ports: Ports) -> String {
     let settings = &args.run.roles;
-    let (mode, commands) = if settings.mode.watch {
-        ("only watches: it changes no order. To close orders, restart it with --close.", "overdue watch")
+    let (mode, commands) = if mode == Mode::Watching {
+        ("only watches: it changes no order until `overdue go-live`. Timers still fire.", "overdue watch")
     } else if settings.shop.is_set() {
         ("closes the unpaid orders of your shop.", "overdue doctor")
     } else {

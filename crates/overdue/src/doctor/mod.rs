@@ -4,6 +4,7 @@ mod clock;
 mod contents;
 mod database;
 mod notes;
+mod payments;
 mod shop;
 
 use std::time::Instant;
@@ -16,15 +17,16 @@ use time::OffsetDateTime;
 
 use self::contents::LocalSettings;
 use crate::failure::Failure;
+use crate::gateway_checks::Accounts;
 use crate::gateways::gateways;
 use crate::order_location::OrderLocation;
-use crate::output::{print, print_json, print_to_stderr};
+use crate::output::{escape, print, print_json, print_to_stderr};
 use crate::ownership::{OTHERS_CONSUME, Ownership, others_consume, ownership, refusal};
-use crate::servers;
 use crate::settings::{
     BrokerSettings, DatabaseSettings, GatewaySettings, LaneSettings, LatePaymentSettings, ManagementSettings,
     ReminderSettings, RetentionSettings, RoleSettings, ShopSettings, WebhookSettings,
 };
+use crate::{evidence_text, servers};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -74,7 +76,8 @@ impl Scope {
 /// set and `needs_broker` is false.
 pub(crate) async fn examine(scope: &Scope, needs_broker: bool) -> Result<Diagnosis, Failure> {
     let mut report = Diagnosis::default();
-    let entries = gateways(&scope.gateways)?.entries();
+    let gateways = gateways(&scope.gateways)?;
+    let entries = gateways.entries();
     let orders = OrderLocation::of(&scope.shop)?;
     let local = LocalSettings {
         gateways: &entries,
@@ -84,24 +87,48 @@ pub(crate) async fn examine(scope: &Scope, needs_broker: bool) -> Result<Diagnos
     };
     // The futures are boxed because every caller would otherwise contain them, and compile seconds longer.
     let clock = database::examine(&scope.database, &local, &mut report.findings).boxed().await?;
+    confirm(&mut report, 0, "PostgreSQL: schema, clock, processes and backlogs");
+
+    report.merge(Accounts::probe(&gateways).boxed().await.1);
     if clock.is_some() {
         let client = servers::client(&scope.database, 1, Purpose::Shop)?;
         report.notes.extend(notes::of_deployment(&client, scope.late_payments, scope.retention).await);
+
+        match payments::examine(&client, &gateways.names(), orders.tables()).boxed().await {
+            Ok(evidence) => report.merge(evidence),
+            Err(error) => report.unchecked.push(format!("paid orders: {error}; fix that, then run overdue doctor")),
+        }
     }
+
+    let known = report.findings.len();
     match &orders {
         OrderLocation::Database => {}
         OrderLocation::ShopService(service) => {
             let reminds = !scope.reminders.remind_before.is_empty();
             report.findings.extend(shop::examine_service(service, reminds, scope.late_payments.rule().treatment).await);
+            confirm(&mut report, known, "the shop's service responds, and its clock is right");
         }
-        OrderLocation::ShopTables(database, _) => report.findings.extend(shop::examine_database(&**database).await),
+        OrderLocation::ShopTables(database, _) => {
+            report.findings.extend(shop::examine_database(&**database).await);
+            confirm(&mut report, known, "the shop's database accepts the statements of the shop file");
+        }
     }
+
+    let known = report.findings.len();
     if needs_broker || scope.broker.is_set() {
         examine_broker(scope, clock, &mut report).boxed().await?;
+        confirm(&mut report, known, "RabbitMQ: login, exchanges and queues");
     } else {
         report.unchecked.push("RabbitMQ: OVERDUE_AMQP_URL is not set for this process".to_owned());
     }
     Ok(report)
+}
+
+/// Lists a part as verified if examining it has added nothing to the `known` findings.
+fn confirm(report: &mut Diagnosis, known: usize, statement: &str) {
+    if report.findings.len() == known {
+        report.verified.push(statement.to_owned());
+    }
 }
 
 pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
@@ -109,14 +136,15 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     if args.json {
         print_json(&report)?;
     } else {
-        for finding in Finding::summarize(&report.findings) {
-            print(format_args!("- {}: {}\n  -> {}", finding.object, finding.problem, finding.advice));
+        for statement in &report.verified {
+            print_to_stderr(format_args!("verified: {}", escape(statement)));
         }
+        evidence_text::items(&Finding::summarize(&report.findings)).iter().for_each(print);
         for note in &report.notes {
             print_to_stderr(format_args!("note: {note}"));
         }
         for unchecked in &report.unchecked {
-            print_to_stderr(format_args!("not checked: {unchecked}"));
+            print_to_stderr(format_args!("not verified: {}", escape(unchecked)));
         }
     }
     match report.findings.len() {

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use api::Listener;
 use broker::{Broker, BrokerRole, Topology};
 use database::Client;
 use order::Lanes;
@@ -12,6 +13,7 @@ use watch::{OrderReader, WatchingStore};
 use webhook::Endpoint;
 use worker::Gateways;
 
+use super::mode::ProcessMode;
 use super::port::Port;
 use super::samples::Samples;
 use crate::failure::Failure;
@@ -28,6 +30,7 @@ pub(super) struct Context<'a> {
     pub(super) http: &'a HttpSettings,
     pub(super) lane_settings: &'a LaneSettings,
     pub(super) lanes: Lanes,
+    pub(super) process_mode: ProcessMode,
     pub(super) gateways: Gateways,
     /// Location of the orders.
     pub(super) orders: OrderLocation,
@@ -45,25 +48,26 @@ pub(super) struct Context<'a> {
 
 impl<'a> Context<'a> {
     /// Checks the settings and binds the HTTP port, but connects to nothing. `only` names the roles; an empty list
-    /// stands for all that the settings allow.
+    /// stands for all that the settings allow. `listener` is the port, if earlier roles of this process have bound it.
     pub(super) async fn prepare(
         only: &[Role],
         settings: &'a RoleSettings,
         http: &'a HttpSettings,
         lane_settings: &'a LaneSettings,
+        listener: Option<Listener>,
         shutdown: &CancellationToken,
     ) -> Result<(Self, Option<Port>), Failure> {
         let lanes = lane_settings.lanes();
         let mut roles: Vec<Role> =
             Role::ALL.into_iter().filter(|role| is_wanted(*role, only, settings, http)).collect();
         let settles = settles(&roles);
-        let gateways = if settles { gateways_in(settings.mode.mode(), &settings.gateways)? } else { Gateways::none() };
+        let gateways = if settles { gateways_in(Mode::Watching, &settings.gateways)? } else { Gateways::none() };
         let orders = OrderLocation::of(&settings.shop)?;
         if settles {
             check_late_payments(&orders.registered(), settings.late_payments.rule().treatment)?;
         }
         let endpoints = if roles.contains(&Role::Webhooks) { endpoints(settings)? } else { Vec::new() };
-        let mut port = Port::bind(http, &roles).await?;
+        let mut port = Port::bind(http, &roles, listener).await?;
         if let Some(port) = port.as_mut().filter(|_| roles.contains(&Role::Console))
             && let Some(access) = port.console_access(http, only.contains(&Role::Console))?
         {
@@ -82,6 +86,7 @@ impl<'a> Context<'a> {
             http,
             lane_settings,
             lanes,
+            process_mode: ProcessMode::UNDECIDED,
             gateways,
             orders,
             endpoints,
@@ -95,7 +100,16 @@ impl<'a> Context<'a> {
     }
 
     pub(super) fn mode(&self) -> Mode {
-        self.settings.mode.mode()
+        self.process_mode.mode
+    }
+
+    /// Sets the mode once the database has been read. Until then, the gateway clients cannot close trades.
+    pub(super) fn set_mode(&mut self, mode: ProcessMode) -> Result<(), Failure> {
+        self.process_mode = mode;
+        if self.settles() && mode.mode == Mode::Closing {
+            self.gateways = gateways_in(Mode::Closing, &self.settings.gateways)?;
+        }
+        Ok(())
     }
 
     /// Returns the order store: the real one if this process closes orders, and during a watch the one that the

@@ -20,6 +20,7 @@ use crate::telemetry::dropped_lines;
 /// The parts of the process that its heartbeats describe.
 pub(super) struct HeartbeatSource {
     pub(super) roles: Vec<String>,
+    pub(super) follows_mode: bool,
     pub(super) metrics: RoleMetrics,
     pub(super) gateways: Gateways,
     pub(super) endpoints: EndpointStates,
@@ -106,7 +107,7 @@ impl HeartbeatWriter {
     }
 
     fn heartbeat(&self, lateness: Lateness) -> Heartbeat {
-        let HeartbeatSource { roles, metrics, gateways, endpoints } = &self.source;
+        let HeartbeatSource { roles, follows_mode, metrics, gateways, endpoints } = &self.source;
         let worker = metrics.worker.as_ref();
         let mut counters = metrics.counters();
         counters.extend([("steps_left_out", gateways.step_log().left_out()), ("log_lines_dropped", dropped_lines())]);
@@ -118,6 +119,7 @@ impl HeartbeatWriter {
             roles: roles.clone(),
             started_at: self.started_at,
             is_first: !self.is_stored,
+            follows_mode: *follows_mode,
             sweep_leader: worker.is_some_and(|worker| worker.sweep_leader.get() > 0),
             held_orders: worker.map_or(0, |worker| worker.held_orders.get()),
             counters: counters.into_iter().map(|(name, count)| (name.to_owned(), count)).collect(),

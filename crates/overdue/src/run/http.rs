@@ -13,12 +13,14 @@ use tokio_util::task::TaskTracker;
 
 use super::context::Context;
 use super::metrics::RoleMetrics;
+use super::paid_order_metrics::PaidOrderMetrics;
 use super::port::Port;
 use super::samples::Sampler;
 use super::stores::Stores;
 use crate::failure::Failure;
 use crate::order_location::OrderLocation;
 use crate::servers;
+use crate::settings::Role;
 
 /// The parts of a process that its port serves besides health and metrics.
 pub(super) struct Pages {
@@ -45,6 +47,11 @@ pub(super) fn serve(
     let mut registry = Registry::with_prefix("overdue");
     metrics.register(&mut registry);
     registry.register_collector(Box::new(samples.clone()));
+
+    let paid_orders = context.runs(Role::Sweep).then(|| PaidOrderMetrics::register(&mut registry));
+    let paid_orders = paid_orders.filter(|_| !context.gateways.names().is_empty());
+    let counting = paid_orders.map(|metrics| metrics.run(vitals.clone(), context.orders.clone()).boxed());
+
     let probe = context.broker.clone().map(|broker| BrokerProbe::new(broker, context.topology.clone()));
     let mut checks = readiness_checks(stores, orders.as_ref());
     let is_broker_checked = context.is_broker_checked.clone();
@@ -71,11 +78,13 @@ pub(super) fn serve(
     let tidying = orders.as_ref().map(|orders| api::delete_old_responses(orders.pool.clone(), shutdown.clone()));
     let router = api::router(health, orders, console);
     Ok(async move {
-        // The sampler and the deletion of old API responses run beside the server, and are dropped when it ends. The
+        let (counting, tidying) = (OptionFuture::from(counting), OptionFuture::from(tidying));
+
+        // The samplers and the deletion of old API responses run beside the server, and are dropped when it ends. The
         // second branch never completes, because the sampler runs for ever.
         tokio::select! {
             () = api::serve(port.listener, router, shutdown) => {}
-            _ = async { tokio::join!(sampler.run(samples), OptionFuture::from(tidying)) } => {}
+            _ = async { tokio::join!(sampler.run(samples), counting, tidying) } => {}
         }
         actions.close();
         actions.wait().await;

@@ -8,6 +8,7 @@ mod late_payments;
 mod metrics;
 mod mode;
 mod other_processes;
+mod paid_order_metrics;
 mod port;
 mod requirements;
 mod roles;
@@ -16,6 +17,7 @@ mod server_wait;
 mod stores;
 mod tasks;
 
+use std::pin::pin;
 use std::time::{Duration, Instant};
 
 use anyhow::anyhow;
@@ -61,7 +63,7 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     args.roles.check()?;
     let shutdown = CancellationToken::new();
     watch_signals(&shutdown)?;
-    let roles = match Roles::start(&args.only, &args.roles, &args.http, &args.lanes, &shutdown).await {
+    let roles = match Roles::start(&args.only, &args.roles, &args.http, &args.lanes, None, &shutdown).await {
         Err(failure) if failure.is_stop() => {
             tracing::info!("stopped before the servers could be used");
             return Ok(());
@@ -69,7 +71,31 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
         started => started?,
     };
     tracing::info!(roles = ?roles.names, gateways = ?roles.gateways, pid = std::process::id(), "running");
-    roles.finish(&shutdown, args.shutdown_timeout.0, args.report_every.0).await
+    supervise(roles, args, &shutdown).await
+}
+
+/// Runs the roles until `shutdown`, and starts them again after each change of mode. The HTTP port stays open in
+/// between, so that new connections wait instead of failing.
+pub(crate) async fn supervise(mut roles: Roles, args: &Args, shutdown: &CancellationToken) -> Result<(), Failure> {
+    loop {
+        let listener = roles.listener.take();
+        let mut finishing = pin!(roles.finish(args.shutdown_timeout.0, args.report_every.0));
+
+        let Some(finished) = shutdown.run_until_cancelled(&mut finishing).await else {
+            drop(listener);
+            return finishing.await;
+        };
+        if finished.is_err() || shutdown.is_cancelled() {
+            return finished;
+        }
+
+        roles = match Box::pin(Roles::start(&args.only, &args.roles, &args.http, &args.lanes, listener, shutdown)).await
+        {
+            Err(failure) if failure.is_stop() => return Ok(()),
+            started => started?,
+        };
+        tracing::info!(mode = ?roles.mode, "running in the new mode");
+    }
 }
 
 /// The first signal asks the roles to stop; the second ends the process at once.

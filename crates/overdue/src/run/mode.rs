@@ -1,28 +1,109 @@
-//! All processes must have the same mode, watching or closing, which is stored in the database. A starting process
-//! changes the stored mode to its own (`enter`), but only if no process runs in the other mode. `follow` ends a running
-//! process whose mode differs from the stored one.
+//! Mode of a process. All processes have the mode that is stored in the database.
+//!
+//! | Process | Deployment closes | Watch by `overdue watch start` | Watch by `--watch` |
+//! | --- | --- | --- | --- |
+//! | with `--watch` | starts a watch* | watches | watches |
+//! | without, settles orders | closes | watches, and follows | ends the watch* |
+//! | without, other roles | closes | watches, and follows | watches, and follows* |
+//!
+//! \* It fails instead while processes run that would not follow.
 
 use std::time::Duration;
 
 use database::Client;
-use store::{Mode, SILENT_AFTER};
+use store::{Mode, ProcessRow, SILENT_AFTER, StoreError, WatchPeriod};
 use tokio_util::sync::CancellationToken;
 
 use super::other_processes::conflicting_process;
 use crate::failure::Failure;
+use crate::settings::ModeSettings;
 
 /// Time between two comparisons of a running process with the deployment.
-const COMPARE_EVERY: Duration = Duration::from_secs(5);
+const COMPARE_EVERY: Duration = Duration::from_secs(2);
 
-/// Fails if processes run in the other mode. Processes without a recent heartbeat get the time `grace` to send one.
-pub(super) async fn refuse_other_mode(client: &Client, mode: Mode, grace: Duration) -> Result<(), Failure> {
-    let differs = || async { Ok(Mode::of(client).await? != mode) };
-    conflicting_process(client, grace, |_| true, differs).await?.map_or(Ok(()), |other| Err(conflict(mode, &other)))
+/// Mode in which the roles of a process run.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct ProcessMode {
+    pub(super) mode: Mode,
+    /// True if the process was given `--watch`, and so never closes an order.
+    has_flag: bool,
+    /// Number of the present or last watch when the mode was chosen.
+    watch: Option<i32>,
 }
 
-/// Switches the deployment to this mode, unless it has it.
+impl ProcessMode {
+    /// Mode until the database has been read. No role starts with it.
+    pub(super) const UNDECIDED: Self = Self { mode: Mode::Watching, has_flag: true, watch: None };
+
+    /// Chooses the mode of a starting process, and starts a watch if its settings require one. It ends none.
+    pub(super) async fn choose(client: &Client, settings: ModeSettings, settles: bool) -> Result<Self, Failure> {
+        let by_command = store::watch_period(client).await?.is_some_and(|period| period.by_command);
+        let starts_watch = settings.watch || (settings.watch_first && !by_command);
+
+        if starts_watch {
+            enter(client, Mode::Watching).await?;
+        } else if !by_command {
+            refuse_other_mode(client, Mode::Closing, Duration::ZERO).await?;
+        }
+
+        let period = store::watch_period(client).await?;
+        let mode = match &period {
+            _ if starts_watch => Mode::Watching,
+            Some(period) if period.by_command || !settles => period.mode(),
+            _ => Mode::Closing,
+        };
+
+        if mode == Mode::Watching {
+            tracing::info!(
+                "watching: no order is changed, but timers still fire; `overdue watch` reports what would happen"
+            );
+        }
+        Ok(Self { mode, has_flag: settings.watch, watch: period.map(|period| period.number) })
+    }
+
+    /// Returns true if the process watches only as long as the deployment does.
+    pub(super) fn is_following(self) -> bool {
+        self.mode == Mode::Watching && !self.has_flag
+    }
+
+    /// Cancels `roles` when the stored mode changes, so that they start again in the new one. Fails instead if this
+    /// process may not follow.
+    pub(super) async fn follow(self, client: Client, roles: CancellationToken) -> Result<(), Failure> {
+        while roles.run_until_cancelled(tokio::time::sleep(COMPARE_EVERY)).await.is_some() {
+            // Errors are ignored here, because other tasks report a database that does not respond.
+            let Some(Ok(period)) = roles.run_until_cancelled(store::watch_period(&client)).await else { continue };
+            let stored = period.as_ref().map_or(Mode::Closing, WatchPeriod::mode);
+            let by_command = period.as_ref().is_some_and(|period| period.by_command);
+
+            let may_follow = self.is_following() || (by_command && !self.has_flag);
+            if stored != self.mode && !may_follow {
+                return Err(conflict(self.mode, "the deployment"));
+            }
+
+            // The number reveals a switch there and back between two readings.
+            if stored != self.mode || period.map(|period| period.number) != self.watch {
+                tracing::warn!(mode = ?stored, "the mode has changed: the roles finish their work and start again");
+                roles.cancel();
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Fails if processes run in the other mode. Processes without a recent heartbeat get the time `grace` to send one.
+async fn refuse_other_mode(client: &Client, mode: Mode, grace: Duration) -> Result<(), Failure> {
+    let objects: fn(&ProcessRow) -> bool = match mode {
+        Mode::Watching => |_| true,
+        Mode::Closing => |process| !process.heartbeat.follows_mode,
+    };
+
+    let other = conflicting_process(client, grace, objects, || needs_switch(client, mode));
+    other.await?.map_or(Ok(()), |other| Err(conflict(mode, &other)))
+}
+
+/// Switches the deployment to this mode, unless it has it or an operator has started its watch.
 pub(super) async fn enter(client: &Client, mode: Mode) -> Result<(), Failure> {
-    while Mode::of(client).await? != mode {
+    while needs_switch(client, mode).await? {
         // Silent processes get the time `SILENT_AFTER` to send a heartbeat, because after an outage of the database
         // none has a recent one, although all may be running.
         refuse_other_mode(client, mode, SILENT_AFTER).await?;
@@ -36,35 +117,27 @@ pub(super) async fn enter(client: &Client, mode: Mode) -> Result<(), Failure> {
             );
         }
     }
-    if mode == Mode::Watching {
-        tracing::info!("watching: no order is changed; figures show what would happen, and `overdue watch` reports it");
-    }
     Ok(())
 }
 
-/// Fails as soon as the stored mode differs from `mode`. This happens if the process could not reach the database for a
-/// while, so that another process took it for stopped and changed the mode.
-pub(super) async fn follow(client: Client, mode: Mode, shutdown: CancellationToken) -> Result<(), Failure> {
-    while shutdown.run_until_cancelled(tokio::time::sleep(COMPARE_EVERY)).await.is_some() {
-        // Errors are ignored here, because other tasks report a database that does not respond.
-        if let Some(Ok(present)) = shutdown.run_until_cancelled(Mode::of(&client)).await
-            && present != mode
-        {
-            return Err(conflict(mode, "the deployment"));
-        }
-    }
-    Ok(())
+/// Returns true if the stored mode differs, and a starting process may change it.
+async fn needs_switch(client: &Client, mode: Mode) -> Result<bool, StoreError> {
+    let watch = store::watch_period(client).await?.filter(|period| period.mode() == Mode::Watching);
+
+    Ok(match mode {
+        Mode::Watching => watch.is_none(),
+        Mode::Closing => watch.is_some_and(|watch| !watch.by_command),
+    })
 }
 
 fn conflict(mode: Mode, other: &str) -> Failure {
     Failure::settings(match mode {
-        Mode::Watching => format!(
-            "OVERDUE_WATCH is set here, but {other} closes orders: unset it, or stop all processes and start them with \
-             it"
-        ),
+        Mode::Watching => {
+            format!("OVERDUE_WATCH is set here, but {other} closes orders: unset it, or run `overdue watch start`")
+        }
         Mode::Closing => format!(
-            "OVERDUE_WATCH is not set here, but {other} only watches: set it, or, to switch over, stop all processes \
-             and start them without it"
+            "OVERDUE_WATCH is not set here, but {other} only watches: run `overdue watch start`, so that all processes \
+             watch until `overdue go-live`"
         ),
     })
 }

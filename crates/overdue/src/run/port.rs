@@ -24,8 +24,13 @@ pub(super) struct Port {
 }
 
 impl Port {
-    /// Checks the settings and binds the port. Returns `None` if no address is set and none of `roles` needs one.
-    pub(super) async fn bind(settings: &HttpSettings, roles: &[Role]) -> Result<Option<Self>, Failure> {
+    /// Checks the settings and binds the port, unless it is `open` already. Returns `None` if no address is set and none
+    /// of `roles` needs one.
+    pub(super) async fn bind(
+        settings: &HttpSettings,
+        roles: &[Role],
+        open: Option<Listener>,
+    ) -> Result<Option<Self>, Failure> {
         let Some(address) = settings.listen else {
             return match roles.iter().find(|role| matches!(role, Role::Api | Role::Console)).map(|role| role.name()) {
                 None => Ok(None),
@@ -41,7 +46,11 @@ impl Port {
             )));
         }
         let (management, read_database) = (settings.management.management()?, settings.read_database()?);
-        let (listener, address) = listen(address, settings.allows_other_port).await.map_err(|error| {
+        let bound = match open {
+            Some(listener) => listener.address().map(|address| (listener, address)),
+            None => listen(address, settings.allows_other_port).await,
+        };
+        let (listener, address) = bound.map_err(|error| {
             let sentence = format!("cannot listen on {address}: {error}");
             match error.kind() {
                 // Another try may succeed: the program that uses the port may end, and a machine that starts may not
@@ -100,7 +109,7 @@ mod tests {
         let other_program = TcpListener::bind("127.0.0.1:0").unwrap();
         let preferred = other_program.local_addr().unwrap();
         let settings = HttpSettings::preferring(preferred, ManagementSettings::default());
-        let port = Port::bind(&settings, &[Role::Console]).await.unwrap().unwrap();
+        let port = Port::bind(&settings, &[Role::Console], None).await.unwrap().unwrap();
         assert_eq!(port.address.ip(), preferred.ip());
         assert_ne!(port.address.port(), preferred.port());
         TcpStream::connect(port.address).unwrap();

@@ -10,6 +10,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::context::Context;
+use super::mode::ProcessMode;
 use super::server_wait::retry_during_outage;
 use super::{late_payments, mode};
 use crate::copied_database::register_services;
@@ -36,12 +37,17 @@ const FIRST_CHECK_MAX: Duration = Duration::from_secs(10);
 /// Connects to the database, for which it waits if necessary, and checks the broker. Returns the relay's pool, and the
 /// requirements for the broker if they could not be checked yet. `reason` receives what the process waits for.
 pub(super) async fn check_servers(
-    context: &Context<'_>,
+    context: &mut Context<'_>,
     reason: &watch::Sender<String>,
 ) -> Result<(SqlxPool, Option<BrokerRequirements>), Failure> {
-    let (database, shutdown) = (&context.settings.database, &context.shutdown);
+    let (database, shutdown) = (&context.settings.database, &context.shutdown.clone());
     let show = |failure: &Failure| drop(reason.send_replace(failure.to_string()));
-    let relay_pool = retry_during_outage(shutdown, || check_database(context), show).await?;
+
+    // A watch starts first, so that the database already rejects changes of orders during the registrations.
+    let (relay_pool, mode) = retry_during_outage(shutdown, || connect(context), show).await?;
+    context.set_mode(mode)?;
+    retry_during_outage(shutdown, || check_database(context), show).await?;
+
     let mut unchecked = None;
     if let Some(broker) = context.broker.clone() {
         reason.send_replace("the process is starting, and the broker has not responded yet".to_owned());
@@ -51,26 +57,29 @@ pub(super) async fn check_servers(
     }
     // Entering the mode `Closing` ends a watch for the whole deployment. It comes last, so that a process that fails
     // one of the checks above leaves the watch as it is.
-    if context.mode() == Mode::Closing {
+    if context.mode() == Mode::Closing && context.settles() {
         let client = servers::single_client(database)?;
         retry_during_outage(shutdown, || mode::enter(&client, Mode::Closing), show).await?;
     }
     Ok((relay_pool, unchecked))
 }
 
-/// Checks that the database has the schema and the columns, and that this process agrees with the others on the mode,
-/// the location of orders, the gateways, the rule for late payments and the endpoints. Returns the relay's pool. The
-/// schema is checked over that pool, so that a relay starts with an open connection.
-async fn check_database(context: &Context<'_>) -> Result<SqlxPool, Failure> {
-    let (settings, settles) = (context.settings, context.settles());
+/// Checks the schema, and chooses the mode. The schema is checked over the relay's pool, which is returned, so that a
+/// relay starts with an open connection.
+async fn connect(context: &Context<'_>) -> Result<(SqlxPool, ProcessMode), Failure> {
+    let settings = context.settings;
     let relay_pool = servers::migrated_pool(&settings.database, Relay::CONNECTIONS, Purpose::Relay).await?;
+
     let client = servers::single_client(&settings.database)?;
-    match context.mode() {
-        // The watch begins first, so that the database already refuses changes of orders during the registrations
-        // below.
-        Mode::Watching => mode::enter(&client, Mode::Watching).await?,
-        Mode::Closing => mode::refuse_other_mode(&client, Mode::Closing, Duration::ZERO).await?,
-    }
+    Ok((relay_pool, ProcessMode::choose(&client, settings.mode, context.settles()).await?))
+}
+
+/// Checks that the database has the columns, and that this process agrees with the others on the location of orders,
+/// the gateways, the rule for late payments and the endpoints.
+async fn check_database(context: &Context<'_>) -> Result<(), Failure> {
+    let (settings, settles) = (context.settings, context.settles());
+    let client = servers::single_client(&settings.database)?;
+
     if settles || context.runs(Role::Console) {
         context.orders.agree(&client, settles).await?;
     }
@@ -84,7 +93,7 @@ async fn check_database(context: &Context<'_>) -> Result<SqlxPool, Failure> {
         let urls = context.endpoints.iter().map(|endpoint| (endpoint.name.as_str(), endpoint.url.as_str()));
         register_services(&client, ServiceKind::Webhook, &urls.collect::<Vec<_>>()).await?;
     }
-    Ok(relay_pool)
+    Ok(())
 }
 
 impl BrokerRequirements {

@@ -2,7 +2,6 @@
 
 use clap::Args;
 use clap::builder::BoolishValueParser;
-use store::Mode;
 
 use super::env::{self, ArgExt as _};
 
@@ -13,10 +12,7 @@ pub(crate) struct ModeSettings {
     #[arg(value_parser = BoolishValueParser::new(), num_args = 0..=1, default_value = "false")]
     #[arg(default_missing_value = "true", action = clap::ArgAction::Set)]
     pub(crate) watch: bool,
-}
-
-impl ModeSettings {
-    pub(crate) fn mode(self) -> Mode {
-        if self.watch { Mode::Watching } else { Mode::Closing }
-    }
+    /// True for `overdue dev` with a shop: it starts a watch unless an operator has gone live, and follows its end.
+    #[arg(skip)]
+    pub(crate) watch_first: bool,
 }

@@ -137,7 +137,6 @@ impl RoleSettings {
             confirm_timeout: self.broker.confirm_timeout(),
             lease: self.tuning.claim_lease.map_or(defaults.lease, |lease| lease.0),
             answer_timeout: answer_timeout(self.database.statement_timeout.0),
-            is_watching: self.mode.watch,
             ..defaults
         }
     }

@@ -1,6 +1,6 @@
 //! Compares the rows that a trial has touched with their state before it.
 
-use connector::{RowChange, RowChangeKind};
+use connector::{ColumnChange, RowChange, RowChangeKind};
 use shop_file::{Catalog, Query, Row, Table, TableName, Value, quoted};
 
 use crate::driver::{Connection, Dialect, Fetch as _, SqlError};
@@ -42,7 +42,7 @@ impl ChangedRows {
 
     /// Notes a change whose rows cannot be shown.
     pub(super) fn summarize(&mut self, table: &TableName, kind: RowChangeKind, summary: String) {
-        let columns = vec![("rows".to_owned(), None, Some(summary))];
+        let columns = vec![ColumnChange { column: "rows".to_owned(), before: None, after: Some(summary) }];
         self.summaries.push(RowChange { table: table.to_string(), key: String::new(), kind, columns });
     }
 
@@ -89,7 +89,7 @@ impl TouchedRow {
             };
             let (old, new) = (text(self.before.as_ref()), text(after));
             if old != new {
-                columns.push((column.name.clone(), old, new));
+                columns.push(ColumnChange { column: column.name.clone(), before: old, after: new });
             }
         }
 

@@ -1,8 +1,7 @@
-use std::collections::BTreeSet;
-
 use connector::Report;
 use shop_file::{Catalog, ShopFile};
 
+use super::coverage::Coverage;
 use super::grants::Grants;
 use crate::database::Database;
 use crate::driver::{Connection, SqlError};
@@ -16,9 +15,7 @@ pub(super) struct Check<'a> {
     pub(super) report: Report,
     /// Rights that the statements need and the user lacks.
     pub(super) missing: Grants,
-    /// Line numbers, in the shop file, of the statements that have returned or matched a row during a trial: a close or
-    /// payment in a transaction that is rolled back.
-    pub(super) lines_with_rows: BTreeSet<usize>,
+    pub(super) coverage: Coverage,
 }
 
 impl<'a> Check<'a> {
@@ -31,6 +28,6 @@ impl<'a> Check<'a> {
             report.note(None, &warning.problem, &warning.advice);
         }
 
-        Ok(Self { connection, file, catalog, report, missing: Grants::default(), lines_with_rows: BTreeSet::new() })
+        Ok(Self { connection, file, catalog, report, missing: Grants::default(), coverage: Coverage::default() })
     }
 }

@@ -3,6 +3,7 @@
 
 mod batching;
 mod changed_rows;
+mod coverage;
 mod examination;
 mod grants;
 mod indexes;
@@ -15,12 +16,15 @@ mod trial;
 use connector::Report;
 use finding::Finding;
 use order::OrderId;
-use shop_file::Change;
+use shop_file::{Change, GUESS, ShopFile};
 
+pub(crate) use self::coverage::Coverage;
 use self::examination::Check;
 use self::orders::ChosenOrders;
+pub(crate) use self::preview::Preview;
+pub(crate) use self::trial::advice;
 use crate::database::Database;
-use crate::driver::SqlError;
+use crate::driver::{Connection, SqlError};
 use crate::orders::Columns;
 
 impl Database {
@@ -40,20 +44,25 @@ impl Database {
         });
         examining.await
     }
+
+    /// Returns the problems that rule out a trial.
+    pub(crate) async fn trial_blockers(&self, connection: &mut Connection) -> Result<Vec<Finding>, SqlError> {
+        let mut check = Check::new(self, connection).await?;
+        check.examine_setup().await?;
+        Ok(check.report.faults().cloned().collect())
+    }
 }
 
 impl Check<'_> {
     async fn run(mut self, ids: &[OrderId], gateways: &[String]) -> Result<Report, SqlError> {
-        let server = self.connection.server().await?;
-        self.report.server = server.version;
-        if server.is_read_only {
-            self.report.fault(None, "the server is read-only, as a replica is", "name the primary server in the URL");
-        }
-        self.examine_statements().await?;
-        self.examine_engines().await?;
+        self.examine_setup().await?;
         if self.report.has_faults() {
+            let advice = format!("fix the failures, then run overdue shop check {}", self.file.name);
+            self.report.not_verified.push(Finding::new("closes and payments", "were not tried", advice));
             return Ok(self.report);
         }
+        self.report.verified.push("the tables, columns and privileges of all statements exist".to_owned());
+
         let columns = Columns::read(self.connection, self.file).await?;
         self.examine_newest(columns, gateways).await?;
         let ChosenOrders { shown, others } = self.choose_orders(columns, ids).await?;
@@ -66,7 +75,7 @@ impl Check<'_> {
             self.try_order(columns, id, order).await?;
         }
         if !self.report.trials.is_empty() {
-            self.note_steps_without_rows();
+            self.report.not_verified.extend(self.coverage.gaps(self.file, "check"));
         }
 
         // The other orders are closed only to find faults, so their trials are removed from the report again.
@@ -77,12 +86,31 @@ impl Check<'_> {
             }
             self.try_order(columns, id, order).await?;
         }
+        let closed: usize =
+            self.report.trials.iter().filter(|trial| !trial.is_payment).map(|trial| trial.ids.len()).sum();
+        if closed > 0 {
+            self.report.verified.push(format!("the close runs without an error (orders tried: {closed})"));
+        }
         self.report.trials.truncate(trials_shown);
 
         if !self.report.has_faults() {
             self.try_together(columns, &[shown, others].concat()).await?;
         }
+
+        self.list_limits();
         Ok(self.report)
+    }
+
+    /// Checks that a trial can run, and can be undone.
+    async fn examine_setup(&mut self) -> Result<(), SqlError> {
+        let server = self.connection.server().await?;
+        self.report.server = server.version;
+        if server.is_read_only {
+            self.report.fault(None, "the server is read-only, as a replica is", "name the primary server in the URL");
+        }
+
+        self.examine_statements().await?;
+        self.examine_engines().await
     }
 
     /// Reports changed tables without transactions, in which a failed close or a trial could not be undone.
@@ -98,22 +126,20 @@ impl Check<'_> {
         Ok(())
     }
 
-    /// Adds a note for each statement that found no row in the trials. Such a statement is untested, and may be wrong
-    /// although the check reports no fault.
-    fn note_steps_without_rows(&mut self) {
-        for step in &self.file.close.steps {
-            let advice = "correct it, or name an order that needs it: overdue shop check FILE ID";
-            if let Some(rows) = step.rows.as_ref().filter(|rows| !self.lines_with_rows.contains(&rows.line)) {
-                let problem = "`rows` found nothing for the orders above, so this step did nothing";
-                self.report.note(Some(rows.line), problem, advice);
-                continue;
-            }
-            for Change { statement, must_match } in &step.changes {
-                if !must_match && !self.lines_with_rows.contains(&statement.line) {
-                    let problem = "the statement matched no row for the orders above, so it did nothing";
-                    self.report.note(Some(statement.line), problem, advice);
-                }
-            }
+    /// Lists what trials cannot show: whether the file agrees with the shop.
+    fn list_limits(&mut self) {
+        let ShopFile { name, guessed_keys, .. } = self.file;
+        let limits = &mut self.report.not_verified;
+
+        if !guessed_keys.is_empty() {
+            let advice = format!("confirm each value, and delete its `{GUESS}`");
+            limits.push(Finding::new("guesses of `overdue shop init`", guessed_keys.join(", "), advice));
         }
+
+        let problem = "may differ from the shop's own in status, stock, coupons or points";
+        limits.push(Finding::new("the close", problem, format!("overdue shop compare {name}")));
+
+        let advice = "compare them with real orders: overdue watch start";
+        limits.push(Finding::new("`waiting`, `paid` and `minutes`", "may select the wrong orders or deadline", advice));
     }
 }

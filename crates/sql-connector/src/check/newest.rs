@@ -3,13 +3,14 @@
 
 use std::collections::{BTreeSet, HashMap};
 
+use finding::Finding;
 use order::{OrderId, OrderStatus};
 use shop_file::{Orders, Query, quoted};
 use time::Duration;
 
 use super::examination::Check;
 use crate::driver::{Fetch as _, SqlError};
-use crate::orders::{Columns, Schema, Snapshot, read};
+use crate::orders::{Columns, Schema, Snapshot, newest_ids, read};
 use crate::search::zone_for_lag;
 
 /// Names of the gateways that Overdue supports.
@@ -26,8 +27,9 @@ type StateValues = (String, BTreeSet<String>);
 
 impl Check<'_> {
     pub(super) async fn examine_newest(&mut self, columns: Columns, gateways: &[String]) -> Result<(), SqlError> {
-        let newest = self.newest_ids("", NEWEST).await?;
-        let snapshot = read(self.connection, Schema { file: self.file, columns }, &newest).await?;
+        let schema = Schema { file: self.file, columns };
+        let newest = newest_ids(self.connection, schema, "true", NEWEST).await?;
+        let snapshot = read(self.connection, schema, &newest).await?;
         self.report.now = Some(snapshot.now);
         self.examine_minutes().await?;
         self.describe_states(columns, &snapshot).await?;
@@ -116,7 +118,7 @@ impl Check<'_> {
     }
 
     /// Compares the creation of the newest order with the database's time. An order from the future is a fault, because
-    /// the time zone is wrong. An old order is only a note, because the shop may have had no customers.
+    /// the time zone is wrong. An old order proves nothing, because the shop may have had no customers.
     async fn examine_times(&mut self, columns: Columns, snapshot: &Snapshot) -> Result<(), SqlError> {
         const VERIFY: &str = "place an order in the shop, and run the check again";
         let line = self.file.time_zone_line;
@@ -124,7 +126,7 @@ impl Check<'_> {
         // Time zones differ by up to 26 hours, so a wrong zone cannot explain a greater age.
         let ages = snapshot.rows.values().flatten().map(|row| snapshot.now - row.times.created_at);
         let Some(age) = ages.filter(|age| age.abs() < Duration::hours(26)).min() else {
-            self.report.note(line, "`time_zone` is not verified: there is no order of the last day", VERIFY);
+            self.report.not_verified.push(Finding::new("`time_zone`", "there is no order of the last day", VERIFY));
             return Ok(());
         };
         let zone = zone_for_lag(self.connection, columns, age, Duration::HOUR).await?;
@@ -143,8 +145,10 @@ impl Check<'_> {
                 Some(zone) => format!("if it was placed just now, set time_zone = \"{zone}\"; otherwise {VERIFY}"),
                 None => VERIFY.to_owned(),
             };
-            let problem = format!("`time_zone` is not verified: the newest order is {} old", hours(age));
-            self.report.note(line, problem, advice);
+            let problem = format!("the newest order is {} old", hours(age));
+            self.report.not_verified.push(Finding::new("`time_zone`", problem, advice));
+        } else {
+            self.report.verified.push("`created` and `time_zone` fit an order of the last ten minutes".to_owned());
         }
 
         Ok(())

@@ -4,11 +4,10 @@ use std::collections::BTreeSet;
 
 use connector::{OrderLookup, TableOrder};
 use order::{OrderId, OrderStatus};
-use shop_file::{Query, Row};
 
 use super::examination::Check;
-use crate::driver::{Cause, Fetch as _, SqlError};
-use crate::orders::{Columns, Group, Schema, read};
+use crate::driver::{Cause, SqlError};
+use crate::orders::{Columns, Group, Schema, newest_ids, read};
 
 /// Maximum number of orders that are closed on trial, unless their IDs are given.
 const TRIALS_MAX: usize = 20;
@@ -34,7 +33,7 @@ pub(super) struct ChosenOrders {
 impl Check<'_> {
     /// Chooses the orders that are closed on trial.
     pub(super) async fn choose_orders(&mut self, columns: Columns, ids: &[OrderId]) -> Result<ChosenOrders, SqlError> {
-        let candidates = if ids.is_empty() { self.waiting_ids().await? } else { ids.to_vec() };
+        let candidates = if ids.is_empty() { self.waiting_ids(columns).await? } else { ids.to_vec() };
         let snapshot = read(self.connection, Schema { file: self.file, columns }, &candidates).await?;
         let mut found = snapshot.orders();
         let (mut chosen, mut seen) = (Vec::new(), BTreeSet::new());
@@ -66,9 +65,9 @@ impl Check<'_> {
         Ok(ChosenOrders { shown: chosen, others })
     }
 
-    async fn waiting_ids(&mut self) -> Result<Vec<OrderId>, SqlError> {
+    async fn waiting_ids(&mut self, columns: Columns) -> Result<Vec<OrderId>, SqlError> {
         let waiting = &self.file.orders.waiting;
-        match self.newest_ids(&format!("where ({}\n)", waiting.text), WAITING_MAX).await {
+        match newest_ids(self.connection, Schema { file: self.file, columns }, &waiting.text, WAITING_MAX).await {
             Err(error) if error.cause == Cause::Timeout => {
                 let problem = format!("the search for waiting orders takes too long: {error}");
                 self.report.fault(Some(waiting.line), problem, "name orders: overdue shop check FILE ID");
@@ -100,15 +99,5 @@ impl Check<'_> {
             self.report.fault(None, problem, advice);
         }
         None
-    }
-
-    /// Returns the IDs of the newest orders that meet a condition.
-    pub(super) async fn newest_ids(&mut self, condition: &str, orders_max: usize) -> Result<Vec<OrderId>, SqlError> {
-        let orders = &self.file.orders;
-        let (id, table) = (&orders.id.text, &orders.table.text);
-        let query =
-            Query::new(&format!("select {id}\n from {table}\n {condition} order by {id}\n desc limit {orders_max}"));
-        let rows = query.rows(self.connection).await?;
-        Ok(rows.iter().filter_map(Row::order_id).collect())
     }
 }

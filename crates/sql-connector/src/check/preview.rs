@@ -1,29 +1,29 @@
 //! Follows the runner during a trial, to find the rows that each statement changes.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::HashSet;
 
 use async_trait::async_trait;
 use connector::{ErrorKind, RowChangeKind};
 use shop_file::{Action, Catalog, Parameters, Query, Statement, Table, TableUse, Value, quoted};
 
 use super::changed_rows::{ChangedRows, select_list};
+use super::coverage::Coverage;
 use super::indexes::{describe, table_of};
 use crate::driver::{Cause, Connection, Dialect, Executed, Fetch as _, SqlError};
 use crate::settle::Observer;
 
 /// Observations of one trial.
-pub(super) struct Preview<'a> {
+pub(crate) struct Preview<'a> {
     catalog: &'a Catalog,
     pub(super) rows: ChangedRows,
-    /// Lines of the statements that have returned or matched a row.
-    pub(super) lines_with_rows: BTreeSet<usize>,
+    pub(crate) coverage: Coverage,
     /// Statements that are known to use an index.
     approved: HashSet<String>,
 }
 
 impl<'a> Preview<'a> {
-    pub(super) fn new(catalog: &'a Catalog) -> Self {
-        Self { catalog, rows: ChangedRows::default(), lines_with_rows: BTreeSet::new(), approved: HashSet::new() }
+    pub(crate) fn new(catalog: &'a Catalog) -> Self {
+        Self { catalog, rows: ChangedRows::default(), coverage: Coverage::default(), approved: HashSet::new() }
     }
 
     /// Returns the definition of a table whose rows can be identified by a key.
@@ -82,7 +82,7 @@ impl<'a> Preview<'a> {
 #[async_trait]
 impl Observer for Preview<'_> {
     fn found_rows(&mut self, statement: &Statement) {
-        self.lines_with_rows.insert(statement.line);
+        self.coverage.add(statement);
     }
 
     /// Rejects a change that reads a whole table, because it would lock all of its rows in the live shop.

@@ -2,6 +2,7 @@
 //! rolled back.
 
 use connector::{ErrorKind, MissedPayment, RowChange, TableOrder, Trade, Trial};
+use finding::Finding;
 use order::OrderId;
 use shop_file::{PaymentRecord, Plan, Row, Settlement};
 
@@ -64,13 +65,10 @@ impl Check<'_> {
 
         let subject = Subject { columns, groups: &groups, settlement: &self.file.close, payment: None };
         match self.run_and_roll_back(subject).await? {
-            Ok(_) => {}
+            Ok(_) => self.report.verified.push("several orders close in one transaction".to_owned()),
             Err(error) if matches!(error.kind, ErrorKind::Slow | ErrorKind::Busy) => {
-                self.report.note(
-                    None,
-                    format!("closing several orders together was not tested: {error}"),
-                    advice(&error),
-                );
+                let finding = Finding::new("closing several orders together", error.to_string(), advice(&error));
+                self.report.not_verified.push(finding);
             }
             Err(error) => {
                 let problem = format!("each order can be closed, but not all of them: {error}");
@@ -141,7 +139,7 @@ impl Check<'_> {
         lock_orders(self.connection, file, &columns.padded_ids(&groups.concat())).await?;
         run(self.connection, job, groups, observer).await?;
 
-        self.lines_with_rows.extend(preview.lines_with_rows);
+        self.coverage.merge(preview.coverage);
         preview.rows.compare(self.connection, catalog).await
     }
 
@@ -158,7 +156,8 @@ impl Check<'_> {
     }
 }
 
-fn advice(error: &SqlError) -> &'static str {
+/// Returns the fix for an error of a trial.
+pub(crate) fn advice(error: &SqlError) -> &'static str {
     match (error.kind, error.cause) {
         (ErrorKind::Slow | ErrorKind::Busy, _) => {
             "another transaction holds the row, perhaps that of a customer: run the check again"

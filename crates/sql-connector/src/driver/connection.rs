@@ -8,7 +8,7 @@ use shop_file::{Query, Row, Table, TableName};
 
 use super::dialect::Dialect;
 use super::error::SqlError;
-use super::types::{Account, Executed, FullRead, LockWait, NoWait, ResultColumn, Rollback, ServerInfo};
+use super::types::{Account, Executed, FullRead, LockWait, NoWait, ResultColumn, Rollback, ServerInfo, TableStatus};
 
 /// Source of connections to one database.
 #[async_trait]
@@ -47,6 +47,13 @@ pub trait Session: Send + Sync {
     /// Starts a transaction.
     async fn begin(&mut self) -> Result<(), SqlError>;
 
+    /// Starts a transaction whose queries see the database as it is now, plus its own changes. The session must not
+    /// return to a pool afterwards.
+    async fn begin_snapshot(&mut self) -> Result<(), SqlError>;
+
+    /// Releases the table locks of a snapshot that has only read, so that it blocks no migration. The snapshot remains.
+    async fn release_tables(&mut self) -> Result<(), SqlError>;
+
     /// Commits. The error is [uncertain](SqlError::uncertain) unless the server has rolled back.
     async fn commit(&mut self) -> Result<(), SqlError>;
 
@@ -67,6 +74,12 @@ pub trait Session: Send + Sync {
 
     /// Reads the definition of a table.
     async fn table(&mut self, name: &TableName) -> Result<Table, SqlError>;
+
+    /// Lists the visible tables of a database, without views. `None` means the session's database.
+    async fn list_tables(&mut self, database: Option<&str>) -> Result<Vec<TableStatus>, SqlError>;
+
+    /// Returns the statement that lets the user read all tables of a database, unless the user already may.
+    async fn missing_read_grant(&mut self, database: Option<&str>) -> Result<Option<String>, SqlError>;
 
     /// Reports visible reasons why a change of this table could not be rolled back.
     async fn transaction_problems(&mut self, name: &TableName) -> Result<Vec<Finding>, SqlError>;
@@ -93,7 +106,7 @@ impl Connection {
         Self(Box::new(session))
     }
 
-    pub(super) async fn close(self) -> Result<(), SqlError> {
+    pub(crate) async fn close(self) -> Result<(), SqlError> {
         self.0.close().await
     }
 }

@@ -25,6 +25,9 @@ pub trait Dialect: Sync {
     /// Returns an expression with the readable value of a column of the table `alias`.
     fn readable(&self, alias: &str, column: &Column) -> String;
 
+    /// Returns an expression with a non-negative 32-bit hash of these columns.
+    fn hash(&self, columns: &[&Column]) -> String;
+
     /// Returns the end of a query that locks its rows in these tables.
     fn for_update(&self, tables: &[&TableUse]) -> String;
 

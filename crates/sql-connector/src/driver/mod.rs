@@ -12,4 +12,6 @@ pub use self::dialect::Dialect;
 pub(crate) use self::error::HeldRow;
 pub use self::error::{Cause, SqlError};
 pub use self::pool::Pool;
-pub use self::types::{Account, ColumnKind, Executed, FullRead, LockWait, NoWait, ResultColumn, Rollback, ServerInfo};
+pub use self::types::{
+    Account, ColumnKind, Executed, FullRead, LockWait, NoWait, ResultColumn, Rollback, ServerInfo, TableStatus,
+};

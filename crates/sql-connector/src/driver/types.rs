@@ -1,5 +1,7 @@
 //! Arguments and results of a session's methods.
 
+use shop_file::TableName;
+
 /// Behaviour of a statement that meets a locked row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LockWait {
@@ -89,4 +91,17 @@ pub struct Account {
     pub user: String,
     /// Database of unqualified table names.
     pub database: String,
+}
+
+/// Size and last change of a table, from the server's statistics.
+#[derive(Debug, Clone)]
+pub struct TableStatus {
+    /// Name of the table.
+    pub name: TableName,
+    /// Estimated number of rows.
+    pub rows: u64,
+    /// True if a snapshot hides later changes of this table.
+    pub has_snapshots: bool,
+    /// Unix time of the last committed change: 0 if there was none, and `None` if the server does not track it.
+    pub changed_at: Option<i64>,
 }

@@ -86,6 +86,20 @@ pub(crate) async fn read(
     Err(SqlError::new(ErrorKind::Refused, text).at(file, file.orders.table.line))
 }
 
+/// Returns the most recent orders that meet a condition. Numeric IDs are assumed to ascend, which avoids a sort.
+pub(crate) async fn newest_ids(
+    connection: &mut Connection,
+    Schema { file, columns }: Schema<'_>,
+    condition: &str,
+    orders_max: usize,
+) -> Result<Vec<OrderId>, SqlError> {
+    let (id, table) = (&file.orders.id.text, &file.orders.table.text);
+    let age = if columns.has_numeric_ids { id } else { &file.orders.created.text };
+
+    let sql = format!("select {id}\n from {table}\n where ({condition}\n) order by {age}\n desc limit {orders_max}");
+    Ok(Query::new(&sql).rows(connection).await?.iter().filter_map(Row::order_id).collect())
+}
+
 /// Returns the time of the database.
 pub(crate) async fn now(connection: &mut Connection) -> Result<OffsetDateTime, SqlError> {
     let now = Query::new(connection.dialect().select_now()).row(connection).await?.at(0).instant();

@@ -87,6 +87,7 @@ pub(crate) mod tests {
             roles: roles.iter().map(|role| (*role).to_owned()).collect(),
             started_at: now + Duration::from_secs(pid.into()),
             is_first: false,
+            follows_mode: false,
             sweep_leader: false,
             held_orders: 0,
             counters: BTreeMap::new(),

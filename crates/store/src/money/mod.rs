@@ -1,12 +1,13 @@
 //! Gateways and money: the gateways that all processes share (`gateways`), the orders behind trade numbers
 //! (`trades`), the rule for late payments (`late_payment_rule`), refunds (`refunds`), the outcomes of payments
-//! (`outcomes`), and payments that need another look (`follow_ups`) or an operator (`operator_reason`).
+//! (`outcomes`, `paid_orders`), and payments that need another look (`follow_ups`) or an operator (`operator_reason`).
 
 mod follow_ups;
 mod gateways;
 mod late_payment_rule;
 mod operator_reason;
 mod outcomes;
+mod paid_orders;
 mod refunds;
 mod trades;
 
@@ -19,5 +20,6 @@ pub use self::gateways::{
 pub use self::late_payment_rule::{LatePaymentRule, RuleOrigin};
 pub use self::operator_reason::OperatorReason;
 pub use self::outcomes::{PaymentStatus, payments_of_order};
+pub use self::paid_orders::{PaidOrder, gateways_in_use, recent_paid_orders};
 pub use self::refunds::{DueRefund, RefundKind, RefundProgress, RefundRecord, RefundStep, Refunds};
 pub use self::trades::Trades;

@@ -38,6 +38,8 @@ pub struct Heartbeat {
     /// and the stored one before it. If none is stored, a first heartbeat counts in full. A later one adds nothing,
     /// because its row was deleted and the difference is unknown.
     pub is_first: bool,
+    /// True if the process watches without `--watch`, and so continues after the watch.
+    pub follows_mode: bool,
     /// True if the process leads the sweep.
     pub sweep_leader: bool,
     /// Number of orders that are held in memory until they are due.
@@ -92,7 +94,7 @@ const RETENTION: &str = "1 hour";
 /// Retention of the totals per minute and process.
 const MINUTES_RETENTION: &str = "25 hours";
 
-const COLUMNS: &str = "id::text as id, host, pid, version, roles, started_at, seen_at, sweep_leader, held_orders,
+const COLUMNS: &str = "id::text as id, host, pid, version, roles, started_at, seen_at, follows_mode, sweep_leader, held_orders,
     counters::text as counters, circuits::text as circuits, late, paid, fired, rescued,
     extract(epoch from clock_timestamp() - seen_at)::float8 as silent_s, extract(epoch from clock_timestamp() - started_at)::float8 as up_s";
 
@@ -116,7 +118,7 @@ impl Processes {
         let late: Vec<i64> = beat.lateness.counts.iter().copied().map(bigint).collect();
         let (pid, max_ms) = (i64::from(beat.pid), bigint(beat.lateness.max.as_millis()));
         let (paid, fired, rescued) = (bigint(beat.paid), bigint(beat.fired), bigint(beat.rescued));
-        let values: [&(dyn ToSql + Sync); 16] = [
+        let values: [&(dyn ToSql + Sync); 17] = [
             &beat.id,
             &beat.host,
             &pid,
@@ -133,6 +135,7 @@ impl Processes {
             &rescued,
             &beat.is_first,
             &paid,
+            &beat.follows_mode,
         ];
         let rows = self.client.query(include_str!("record_heartbeat.sql"), &values).await?;
         rows.iter().filter_map(|row| probe(row).transpose()).collect()
@@ -211,6 +214,7 @@ fn process(row: &Row) -> Result<ProcessRow, StoreError> {
         roles: row.try_get("roles")?,
         started_at: row.try_get("started_at")?,
         is_first: false,
+        follows_mode: row.try_get("follows_mode")?,
         sweep_leader: row.try_get("sweep_leader")?,
         held_orders: row.try_get("held_orders")?,
         // A newer version may write another format.

@@ -10,7 +10,7 @@ use serde::Serialize;
 use time::OffsetDateTime;
 use tokio_postgres::{IsolationLevel, Row, Transaction};
 
-use crate::StoreError;
+use crate::{StoreError, WatchRecords};
 
 /// Decisions of the watch beside what the shop did.
 #[derive(Debug, Clone, Default, PartialEq, Serialize)]
@@ -32,8 +32,14 @@ pub struct Comparison {
     pub never_closed: OrderGroup,
     /// Overdue orders that the shop closed before Overdue had decided.
     pub closed_first: OrderGroup,
-    /// Orders that ended unpaid in the shop although their gateway has the money.
+    /// Overdue orders that the shop closed although the customer had paid before.
     pub closed_although_paid: OrderGroup,
+    /// Overdue orders that the shop closed, and that were paid afterwards.
+    pub paid_after_close: OrderGroup,
+    /// Orders with a payment that had ended by their deadline, usually because the customer cancelled them.
+    pub cancelled_with_payment: OrderGroup,
+    /// Other closed orders with a payment. The records do not show which came first.
+    pub paid_around_close: OrderGroup,
     /// Orders that Overdue would have closed, and that were paid afterwards.
     pub paid_afterwards: OrderGroup,
     /// Orders that are pending in the shop although their gateway has the money.
@@ -134,12 +140,15 @@ impl WatchedOrder {
 const GROUPS: &str = include_str!("groups.sql");
 
 /// Columns of `groups.sql` that stand for a group.
-const NAMES: [&str; 11] = [
+const NAMES: [&str; 14] = [
     "would_close",
     "also_closed",
     "never_closed",
     "closed_first",
     "closed_although_paid",
+    "paid_after_close",
+    "cancelled_with_payment",
+    "paid_around_close",
     "paid_afterwards",
     "missed_payments",
     "without_timeout",
@@ -169,6 +178,7 @@ const KNOWN_TRADES: &str = "select gateway, count(*) as paid_orders, count(*) fi
 /// `orders_max` of its orders.
 pub async fn compare(
     client: &Client,
+    records: WatchRecords,
     since: Option<OffsetDateTime>,
     orders_max: u32,
 ) -> Result<Comparison, StoreError> {
@@ -177,13 +187,13 @@ pub async fn compare(
     let snapshot = connection.build_transaction().isolation_level(IsolationLevel::RepeatableRead).read_only(true);
     let snapshot = snapshot.start().await?;
     let counts = NAMES.map(|name| format!("count(*) filter (where {name}) as {name}")).join(", ");
-    let count = format!("{GROUPS} select {FIGURES}, {counts} from grouped");
+    let count = records.query(&format!("{GROUPS} select {FIGURES}, {counts} from grouped"));
     snapshot.batch_execute("set local statement_timeout = '10min'").await?;
-    let trades = snapshot.query(&format!("{GROUPS} {KNOWN_TRADES}"), &[&since]).await?;
+    let trades = snapshot.query(&records.query(&format!("{GROUPS} {KNOWN_TRADES}")), &[&since]).await?;
     let row = snapshot.query_one(&count, &[&since]).await?;
     let group = async |name: &str| -> Result<OrderGroup, StoreError> {
         let count = row.try_get(name)?;
-        let orders = if count > 0 { orders_of(&snapshot, name, since, orders_max).await? } else { Vec::new() };
+        let orders = if count > 0 { orders_of(&snapshot, records, name, since, orders_max).await? } else { Vec::new() };
         Ok(OrderGroup { count, orders })
     };
     Ok(Comparison {
@@ -196,6 +206,9 @@ pub async fn compare(
         never_closed: group("never_closed").await?,
         closed_first: group("closed_first").await?,
         closed_although_paid: group("closed_although_paid").await?,
+        paid_after_close: group("paid_after_close").await?,
+        cancelled_with_payment: group("cancelled_with_payment").await?,
+        paid_around_close: group("paid_around_close").await?,
         paid_afterwards: group("paid_afterwards").await?,
         missed_payments: group("missed_payments").await?,
         without_timeout: group("without_timeout").await?,
@@ -209,6 +222,7 @@ pub async fn compare(
 /// Returns the orders of a group that have the latest deadlines. `group` is one of `NAMES`.
 async fn orders_of(
     snapshot: &Transaction<'_>,
+    records: WatchRecords,
     group: &str,
     since: Option<OffsetDateTime>,
     orders_max: u32,
@@ -218,7 +232,7 @@ async fn orders_of(
          where {group} order by payment_deadline desc nulls last, order_id limit $2"
     );
     snapshot
-        .query(&list, &[&since, &i64::from(orders_max)])
+        .query(&records.query(&list), &[&since, &i64::from(orders_max)])
         .await?
         .iter()
         .map(|row| Ok(WatchedOrder::try_from_row(row)?))
@@ -232,10 +246,22 @@ fn delays(row: &Row, column: &str) -> Result<Option<Delays>, StoreError> {
     })
 }
 
-/// Returns those of these orders that the watch has seen, each as its ID and a flag that is true if the order has had a
-/// timeout.
-pub async fn watched_among(client: &Client, ids: &[&OrderId]) -> Result<Vec<(String, bool)>, StoreError> {
+/// Order that the watch has seen.
+#[derive(Debug, Clone, PartialEq, Eq, FromRow)]
+pub struct SeenOrder {
+    /// ID of the order.
+    pub order_id: String,
+    /// True if the order has had a timeout.
+    pub has_timeout: bool,
+    /// True if Overdue would not close the order, because a gateway has its payment or it needs an operator.
+    pub stays_open: bool,
+}
+
+/// Returns those of these orders that the watch has seen.
+pub async fn watched_among(client: &Client, ids: &[&OrderId]) -> Result<Vec<SeenOrder>, StoreError> {
     let ids: Vec<&str> = ids.iter().map(|id| id.as_str()).collect();
-    let find = "select order_id, has_timeout from watched_orders where order_id = any($1)";
-    client.query(find, &[&ids]).await?.iter().map(|row| Ok((row.try_get(0)?, row.try_get(1)?))).collect()
+    let find =
+        "select order_id, has_timeout, (transaction_id is not null or problem_kind = 'order') is true as stays_open
+                from watched_orders where order_id = any($1)";
+    Ok(client.query_as(find, &[&ids]).await?)
 }

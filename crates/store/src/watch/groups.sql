@@ -19,7 +19,10 @@ grouped as not materialized (
            decision = 'close' and is_closed as also_closed,
            decision = 'close' and status = 'pending' and transaction_id is null and payment_deadline < now - job.time_max as never_closed,
            decision is null and is_closed and was_due and transaction_id is null and problem_kind is null as closed_first,
-           is_closed and transaction_id is not null and not was_paid as closed_although_paid,
+           sequence = 'paid first' as closed_although_paid,
+           sequence = 'closed first' as paid_after_close,
+           sequence = 'cancelled' as cancelled_with_payment,
+           sequence = 'unknown' as paid_around_close,
            decision = 'close' and (status = 'paid' or transaction_id is not null) as paid_afterwards,
            decision = 'pay' and status = 'pending' as missed_payments,
            was_due and not has_timeout and is_due_in_watch
@@ -32,5 +35,20 @@ grouped as not materialized (
                     or problem_at > (select coalesce(max(answered_at), '-infinity') from watched_trades)) as unanswered,
            status = 'pending' and decision is null and problem_kind is null
                and payment_deadline >= first_deadline and greatest(payment_deadline, seen_at) < now - interval '10 minutes' as undecided
-    from watched, job
+    from watched, job,
+    -- Sequence of events for an order that ended unpaid although its gateway has a payment. The order ended between `pending_at` and
+    -- `ended_at`, and gateways report whole seconds.
+    lateral (
+        select case
+            when (is_closed and transaction_id is not null and not was_paid) is not true then null
+            -- An order is read at its deadline. A much later first reading, as after an outage, does not show who ended it, unless the
+            -- status does. A shop file (`place`) has one status for all ended orders.
+            when not was_due and (pending_at >= payment_deadline) is not true then case
+                when ended_at < payment_deadline + interval '1 minute' then 'cancelled'
+                when status = 'cancelled' and not exists (select from order_book where place is not null) then 'cancelled'
+                else 'unknown' end
+            when decision = 'pay' or paid_at < date_trunc('second', greatest(pending_at, payment_deadline)) then 'paid first'
+            when paid_at > ended_at then 'closed first'
+            else 'unknown'
+        end as sequence) money
 )

@@ -143,6 +143,14 @@ impl WatchLog {
         Ok(())
     }
 
+    /// Records that a gateway had a payment for this order, and has refunded it.
+    pub async fn record_refunded(&self, id: &OrderId) -> Result<(), StoreError> {
+        self.client
+            .execute("update watched_orders set is_refunded = true where order_id = $1", &[&id.as_str()])
+            .await?;
+        Ok(())
+    }
+
     /// Records why orders cannot be settled. The next decision about an order removes its obstacle. A fault of the
     /// gateway does not replace one of the order, because the order would still be parked when the gateway is back.
     pub async fn record_obstacles(&self, obstacles: &[Obstacle]) -> Result<(), StoreError> {

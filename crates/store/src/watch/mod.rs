@@ -6,12 +6,17 @@
 //! | `log` | orders as they were read, decisions, and answers of gateways |
 //! | `schedule` | orders that are read or queried next |
 //! | `comparison`, `stock_sample` | figures for the report |
+//! | `history` | records of earlier watches |
 
 mod comparison;
+mod history;
 mod log;
 mod schedule;
 mod stock_sample;
 
-pub use self::comparison::{Comparison, Delays, KnownTrades, OrderGroup, WatchedOrder, compare, watched_among};
+pub use self::comparison::{
+    Comparison, Delays, KnownTrades, OrderGroup, SeenOrder, WatchedOrder, compare, watched_among,
+};
+pub use self::history::WatchRecords;
 pub use self::log::{OrderReading, WatchLog, WatchedState, WatchedTrade};
 pub use self::stock_sample::{SampledItem, has_reserved_stock_without_items, stock_sample};

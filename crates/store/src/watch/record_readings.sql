@@ -19,8 +19,10 @@ with reading as (
     from unnest($1::text[], $2::text[], $3::timestamptz[], $4::boolean[]) as r (id, status, deadline, has_trades)
 ),
 recorded as (
-    insert into watched_orders as w (order_id, status, payment_deadline, has_timeout, has_trades, was_due, ended_at, next_read_at, next_query_at)
+    insert into watched_orders as w (order_id, status, payment_deadline, has_timeout, has_trades, was_due, ended_at, pending_at, next_read_at,
+                                     next_query_at)
     select id, status, deadline, $6, has_trades, is_pending and deadline <= $5, case when not is_pending then ended_at end,
+           case when is_pending then $5 else nullif(ended_at, $5) end,
            -- An overdue order is read again after a tenth of its delay, but a second at least and an hour at most. This interval is the
            -- precision with which the watch learns when the shop has ended the order.
            case when is_pending then
@@ -42,6 +44,7 @@ recorded as (
                          coalesce(w.status, 'pending') in ('pending', 'unknown') as ends) change),
         -- A message about an order that was overdue and has ended does not count as its timeout, because the end causes a message, too.
         has_timeout = w.has_timeout or excluded.has_timeout and (excluded.status = 'pending' or not w.was_due),
+        pending_at = coalesce(excluded.pending_at, w.pending_at),
         was_paid = w.was_paid or w.status is not distinct from 'paid',
         has_trades = w.has_trades or excluded.has_trades,
         next_read_at = excluded.next_read_at

@@ -7,7 +7,7 @@ use time::OffsetDateTime;
 use super::log::WatchLog;
 use crate::orders::pending_orders;
 use crate::sql::{bigint, order_ids};
-use crate::{CATCH_UP, OverduePage, PageCursor, PageRequest, PendingOrder, StoreError};
+use crate::{CATCH_UP, OverduePage, PageCursor, PageRequest, PendingOrder, StoreError, WatchPeriod};
 
 /// Maximum number of orders that one statement writes.
 const ORDERS_MAX: usize = 2048;
@@ -51,10 +51,12 @@ impl WatchLog {
         Ok(())
     }
 
-    /// Records that the orders which were pending at the last switch have their timeouts.
-    pub async fn record_armed(&self) -> Result<(), StoreError> {
-        let record = "update watch_mode set armed_at = clock_timestamp() where armed_at is null";
-        self.client.execute(record, &[]).await?;
+    /// Records that the orders which were pending at the last switch have their timeouts, unless the mode has changed
+    /// since `period` was read.
+    pub async fn record_armed(&self, period: &WatchPeriod) -> Result<(), StoreError> {
+        let record = "update watch_mode set armed_at = clock_timestamp()
+                      where armed_at is null and (number, ended_at) is not distinct from ($1, $2)";
+        self.client.execute(record, &[&period.number, &period.ended_at]).await?;
         Ok(())
     }
 

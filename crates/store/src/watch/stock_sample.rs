@@ -27,7 +27,7 @@ pub async fn stock_sample(client: &Client, orders_max: u32) -> Result<Vec<Sample
     let sample = "
         with sample as materialized (
             select w.order_id collate \"default\" as id from watched_orders w
-            where w.status = 'pending' or w.decision = 'close'
+            where (w.status = 'pending' or w.decision = 'close') and w.transaction_id is null
             order by w.status <> 'pending', w.decision is null, w.payment_deadline desc limit $1
         ),
         item as (

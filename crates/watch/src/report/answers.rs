@@ -1,10 +1,11 @@
-use finding::Finding;
+use finding::{Evidence, Finding};
 use serde::Serialize;
 use store::{Comparison, WatchPeriod};
 use time::OffsetDateTime;
 
 use super::pending_orders::PendingOrders;
 use super::stock_sample::StockSample;
+use crate::PaymentTally;
 
 /// Result of a watch, from which a shop decides whether to switch over, that is, to let Overdue close its orders.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -22,8 +23,42 @@ pub struct Report {
     pub comparison: Comparison,
     /// Changes that closes would make. `None` if the watch has ended.
     pub stock: Option<StockSample>,
+    /// Recent paid orders with and without a payment at their gateway. Empty if the watch has ended.
+    pub paid_orders: PaymentTally,
+    /// Statements that the watch has confirmed.
+    pub verified: Vec<String>,
+    /// Points that it could not test.
+    pub not_verified: Vec<Finding>,
     /// Everything that speaks against switching over. Empty if the watch has ended.
     pub obstacles: Vec<Finding>,
     /// Advice of the shop file on how to turn off the shop's own timeout.
     pub own_timeout: Option<String>,
+}
+
+impl Report {
+    /// Returns a report that has only the recorded figures.
+    pub(super) fn new(period: WatchPeriod, comparison: Comparison) -> Self {
+        Self {
+            period,
+            since: None,
+            pending: None,
+            comparison,
+            stock: None,
+            paid_orders: PaymentTally::default(),
+            verified: Vec::new(),
+            not_verified: Vec::new(),
+            obstacles: Vec::new(),
+            own_timeout: None,
+        }
+    }
+
+    /// Adds the results of a check. A problem that two checks find is listed once.
+    pub fn merge(&mut self, evidence: Evidence) {
+        self.verified.extend(evidence.verified);
+        self.not_verified.extend(evidence.not_verified);
+
+        let is_new = |finding: &Finding| !self.obstacles.iter().any(|known| known.problem == finding.problem);
+        let new: Vec<_> = evidence.failed.into_iter().filter(is_new).collect();
+        self.obstacles.extend(new);
+    }
 }

@@ -2,6 +2,7 @@
 //! speaks against switching over.
 
 mod answers;
+mod coverage;
 mod obstacles;
 mod pending_orders;
 mod stock_sample;
@@ -10,7 +11,7 @@ use std::time::Duration;
 
 use connector::Connector;
 use finding::Finding;
-use store::{Mode, StoreError, WatchPeriod};
+use store::{Mode, StoreError, WatchPeriod, WatchRecords};
 use time::OffsetDateTime;
 
 pub use self::answers::Report;
@@ -25,6 +26,8 @@ pub struct ReportRequest<'a> {
     pub reader: &'a OrderReader,
     /// Database of the shop, if it has the orders.
     pub tables: Option<&'a dyn Connector>,
+    /// Watch whose records are compared.
+    pub records: WatchRecords,
     /// Length of the period whose orders are compared, counted back from now or from the end of the watch. `None` means
     /// the whole watch.
     pub within: Option<Duration>,
@@ -35,28 +38,35 @@ pub struct ReportRequest<'a> {
 /// Makes the report about this watch. It changes nothing; closes in the shop's MySQL are tried and rolled back. A shop
 /// that cannot be reached is an obstacle, not an error.
 pub async fn report(period: WatchPeriod, request: ReportRequest<'_>) -> Result<Report, StoreError> {
-    let ReportRequest { reader, tables, within, orders_max } = request;
+    let ReportRequest { reader, tables, records, within, orders_max } = request;
     let end = period.ended_at.unwrap_or_else(OffsetDateTime::now_utc);
     // A period that reaches back beyond 1970 stands for the whole watch, so that the subtraction cannot overflow.
     let since = within.filter(|within| *within < end - OffsetDateTime::UNIX_EPOCH).map(|within| end - within);
-    let comparison = store::compare(reader.client(), since, orders_max).await?;
+    let comparison = store::compare(reader.client(), records, since, orders_max).await?;
     let own_timeout = tables.and_then(|tables| tables.profile().own_timeout.clone());
-    let mut report =
-        Report { period, since, pending: None, comparison, stock: None, obstacles: Vec::new(), own_timeout };
+    let mut report = Report { since, own_timeout, ..Report::new(period, comparison) };
     if report.period.mode() == Mode::Closing {
         return Ok(report);
     }
-    match pending_orders::count(reader).await {
+
+    match pending_orders::count(reader, orders_max).await {
         Ok(pending) => report.pending = Some(pending),
         Err(error) => {
             let advice = "check that this command has the settings of the processes, and reaches the shop";
             report.obstacles.push(Finding::new("pending orders", format!("cannot be listed: {error}"), advice));
         }
     }
+
     let has_pending = report.pending.as_ref().is_some_and(|pending| pending.in_shop > Some(0));
     let (stock, findings) = stock_sample::take(reader, tables, has_pending).await;
     report.stock = Some(stock);
     let found = obstacles::find(&report);
     report.obstacles.extend(found.into_iter().chain(findings));
+
+    report.merge(coverage::of_orders(&report, tables.is_some()));
+    if let Err(error) = coverage::add_payments(&mut report, reader.client(), tables).await {
+        let advice = "run this command as a user with the role overdue_operator, where it reaches the shop";
+        report.obstacles.push(Finding::new("paid orders", format!("cannot be read: {error}"), advice));
+    }
     Ok(report)
 }

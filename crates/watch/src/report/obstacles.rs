@@ -1,22 +1,18 @@
 //! Facts of the watch's report that speak against switching over, that is, against letting Overdue close orders.
 
 use finding::Finding;
-use store::{Comparison, KnownTrades, OrderGroup};
+use store::{Comparison, OrderGroup};
 
 use super::answers::Report;
 
 /// Limit in seconds for the 99th percentile of the time from deadline to close. A longer delay is an obstacle.
 const SLOW_S: f64 = 10.0;
 
-/// Minimum number of paid orders from which it is an obstacle that a gateway has none of their trades. Fewer orders
-/// prove nothing, because they may have been paid in another way.
-const PAID_ORDERS_MIN: i64 = 5;
-
 /// Returns the obstacles that the figures of a report show.
 pub(super) fn find(report: &Report) -> Vec<Finding> {
     let mut found = of_search(report);
     found.extend(of_groups(&report.comparison));
-    let Comparison { would_close, direct_delays, gateways, .. } = &report.comparison;
+    let Comparison { would_close, direct_delays, .. } = &report.comparison;
     if would_close.count == 0 {
         let advice = "let it watch longer. If the shop's own job always comes first, make that later than the deadline";
         found.push(Finding::new("the watch", "has not seen an order that it would close", advice));
@@ -25,12 +21,6 @@ pub(super) fn find(report: &Report) -> Vec<Finding> {
         let problem = format!("would be slow: one in a hundred comes {:.0} s or more after its deadline", delays.p99_s);
         let advice = "look for slow statements and outages in the log of the worker";
         found.push(Finding::new("closes", problem, advice));
-    }
-    let knows_none = |trades: &&KnownTrades| trades.paid_orders >= PAID_ORDERS_MIN && trades.known == 0;
-    for KnownTrades { gateway, paid_orders, .. } in gateways.iter().filter(knows_none) {
-        let problem = format!("has none of the trades of {paid_orders} paid orders, so paid orders could close");
-        let advice = "compare the trade numbers and the merchant account with the gateway's back office";
-        found.push(Finding::new(format!("payment gateway {gateway}"), problem, advice));
     }
     if let Some(problem) = &report.period.closing_problem {
         let advice = "grant the rights of docs/database-roles.sql, and make the views updatable (docs/own-tables.md)";
@@ -101,6 +91,8 @@ mod tests {
     fn good() -> Report {
         let some = || OrderGroup { count: 3, orders: Vec::new() };
         let period = WatchPeriod {
+            number: 1,
+            by_command: true,
             begun_at: OffsetDateTime::UNIX_EPOCH,
             ended_at: None,
             closed_at_once: None,
@@ -116,20 +108,17 @@ mod tests {
             closed_although_paid: some(),
             missed_payments: some(),
             direct_delays: Some(Delays { p50_s: 0.01, p99_s: 0.1, max_s: 60.0 }),
-            gateways: [("alipay", 100, 1), ("http", 4, 0), ("wechat", 100, 100)]
-                .map(|(name, paid_orders, known)| KnownTrades { gateway: name.to_owned(), paid_orders, known })
-                .into(),
             ..Comparison::default()
         };
         let pending = Some(PendingOrders { in_shop: Some(5), seen: 4, held: 2, ..PendingOrders::default() });
-        Report { period, since: None, pending, comparison, stock: None, obstacles: Vec::new(), own_timeout: None }
+        Report { pending, ..Report::new(period, comparison) }
     }
 
     #[test]
     fn each_obstacle_is_named_and_faults_of_the_shops_job_are_none() {
         assert_eq!(find(&good()), []);
         type Change = fn(&mut Report);
-        let cases: [(&str, Change); 11] = [
+        let cases: [(&str, Change); 10] = [
             ("has not seen an order", |report| report.comparison.would_close.count = 0),
             ("paid afterwards", |report| report.comparison.paid_afterwards.count = 1),
             ("without a message", |report| report.comparison.without_timeout.count = 1),
@@ -137,7 +126,6 @@ mod tests {
             ("no usable answer", |report| report.comparison.unanswered.count = 1),
             ("no decision", |report| report.comparison.undecided.count = 1),
             ("slow", |report| report.comparison.direct_delays.as_mut().unwrap().p99_s = 11.0),
-            ("none of the trades", |report| report.comparison.gateways[0].known = 0),
             ("cannot close", |report| report.period.closing_problem = Some("permission denied".to_owned())),
             ("not found by the watch", |report| report.pending.as_mut().unwrap().missed = 1),
             ("not listed", |report| report.period.is_listed = false),

@@ -3,7 +3,7 @@ use std::time::Duration;
 
 use order::OrderId;
 use serde::Serialize;
-use store::{CATCH_UP, StoreError, WatchLog};
+use store::{CATCH_UP, PendingOrder, StoreError, WatchLog};
 
 use crate::OrderReader;
 
@@ -23,6 +23,10 @@ pub struct PendingOrders {
     /// Number of pending orders that would close at once if Overdue switched from watching to closing now, because they
     /// were due within the last hour.
     pub close_at_once: u64,
+    /// IDs of the first of those orders.
+    pub closing_ids: Vec<String>,
+    /// Number of further orders of the last hour, which are paid at a gateway or need an operator, and would not close.
+    pub not_closing: u64,
     /// Number of pending orders that were due more than an hour ago, and would be held: they would wait for `overdue
     /// order close-old`.
     pub held: u64,
@@ -34,8 +38,8 @@ const ORDERS_MAX: usize = 4096;
 /// Time after its deadline by which the watch must have seen an order.
 const SEEN_WITHIN: Duration = Duration::from_mins(5);
 
-/// Lists the pending orders, and compares them with those that the watch has seen.
-pub(super) async fn count(reader: &OrderReader) -> Result<PendingOrders, StoreError> {
+/// Lists the pending orders, and compares them with those that the watch has seen. At most `ids_max` are named.
+pub(super) async fn count(reader: &OrderReader, ids_max: u32) -> Result<PendingOrders, StoreError> {
     let now = reader.ready().await?.now();
     let listed = reader.pending().await?;
     let in_shop = listed.as_ref().map(|orders| orders.len() as u64);
@@ -46,16 +50,26 @@ pub(super) async fn count(reader: &OrderReader) -> Result<PendingOrders, StoreEr
     let mut counts = PendingOrders { in_shop, ..PendingOrders::default() };
     for part in orders.chunks(ORDERS_MAX) {
         let ids: Vec<&OrderId> = part.iter().map(|order| &order.id).collect();
-        let seen: HashMap<String, bool> = store::watched_among(reader.client(), &ids).await?.into_iter().collect();
-        for order in part {
-            let (id, deadline) = (order.id.as_str(), order.deadline);
-            let (is_seen, has_timeout) = (seen.contains_key(id), seen.get(id) == Some(&true));
-            let is_old = deadline.instant() < now - CATCH_UP;
-            counts.seen += u64::from(is_seen);
-            counts.with_timeout += u64::from(has_timeout);
-            counts.missed += u64::from(!is_seen && deadline.is_past(now - SEEN_WITHIN));
-            counts.close_at_once += u64::from(deadline.is_past(now) && !is_old);
-            counts.held += u64::from(is_old);
+        let seen = store::watched_among(reader.client(), &ids).await?;
+        let seen: HashMap<&str, _> = seen.iter().map(|order| (order.order_id.as_str(), order)).collect();
+
+        for PendingOrder { id, deadline, .. } in part {
+            let record = seen.get(id.as_str());
+            counts.seen += u64::from(record.is_some());
+            counts.with_timeout += u64::from(record.is_some_and(|record| record.has_timeout));
+            counts.missed += u64::from(record.is_none() && deadline.is_past(now - SEEN_WITHIN));
+
+            if !deadline.is_past(now) {
+                continue;
+            }
+            if deadline.instant() < now - CATCH_UP {
+                counts.held += 1;
+            } else if record.is_some_and(|record| record.stays_open) {
+                counts.not_closing += 1;
+            } else {
+                counts.close_at_once += 1;
+                counts.closing_ids.extend((counts.close_at_once <= ids_max.into()).then(|| id.to_string()));
+            }
         }
     }
     Ok(counts)

@@ -1,6 +1,6 @@
 //! Part of the watch's report that shows for a few orders how a close would change the stock, without changing it.
 
-use connector::{Connector, RowChange, RowChangeKind};
+use connector::{ColumnChange, Connector, RowChange, RowChangeKind};
 use database::Client;
 use finding::Finding;
 use serde::Serialize;
@@ -90,28 +90,38 @@ async fn of_shop_tables(client: &Client, tables: &dyn Connector) -> Result<(Stoc
     let gateways = store::registered_gateways(client).await.map_err(|error| error.to_string())?;
     let gateways: Vec<String> = gateways.into_iter().map(|gateway| gateway.name).collect();
     let report = tables.check(&[], &gateways).await.map_err(|error| error.to_string())?;
+
     let mut changes = Vec::new();
     for trial in report.trials.iter().filter(|trial| !trial.is_payment) {
+        let seen = store::watched_among(client, &trial.ids.iter().collect::<Vec<_>>()).await;
+        if seen.map_err(|error| error.to_string())?.iter().any(|order| order.stays_open) {
+            continue;
+        }
+
         let order = trial.ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
         changes.extend(trial.changes.iter().flat_map(|row| changes_of_row(&order, row)));
     }
-    let findings = report.faults().cloned().collect();
-    Ok((if changes.is_empty() { StockSample::Failed } else { StockSample::Changes(changes) }, findings))
+
+    let sample = match changes.is_empty() {
+        true if report.has_faults() => StockSample::Failed,
+        true => StockSample::NoOrders,
+        false => StockSample::Changes(changes),
+    };
+    Ok((sample, report.faults().cloned().collect()))
 }
 
-fn changes_of_row(order: &str, RowChange { table, key, kind, columns }: &RowChange) -> Vec<SampledChange> {
-    let text = |value: &Option<String>| value.clone().unwrap_or_else(|| "null".to_owned());
-    let change = |(column, before, after): &(String, Option<String>, Option<String>)| SampledChange {
-        order: order.to_owned(),
-        row: format!("{table} {key}"),
-        column: column.clone(),
-        change: match kind {
-            // The rows of a view have no key, and are only counted.
-            RowChangeKind::Changed if key.is_empty() => text(after),
-            RowChangeKind::Changed => format!("{} -> {}", text(before), text(after)),
-            RowChangeKind::Added => format!("new: {}", text(after)),
-            RowChangeKind::Deleted => format!("deleted: {}", text(before)),
-        },
+fn changes_of_row(order: &str, row: &RowChange) -> Vec<SampledChange> {
+    let prefix = match row.kind {
+        RowChangeKind::Changed => "",
+        RowChangeKind::Added => "new: ",
+        RowChangeKind::Deleted => "deleted: ",
     };
-    columns.iter().map(change).collect()
+
+    let change = |change: &ColumnChange| SampledChange {
+        order: order.to_owned(),
+        row: format!("{} {}", row.table, row.key),
+        column: change.column.clone(),
+        change: format!("{prefix}{}", row.describe(change)),
+    };
+    row.columns.iter().map(change).collect()
 }

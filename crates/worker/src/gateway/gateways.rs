@@ -127,6 +127,12 @@ impl Gateways {
         self.routes().clients.keys().cloned().collect()
     }
 
+    /// Returns the gateway name and bare client of each account, for checks that must bypass the circuit breakers.
+    #[must_use]
+    pub fn account_clients(&self) -> Vec<(String, Arc<dyn PaymentGateway>)> {
+        self.accounts.iter().map(|account| (account.gateway.clone(), Arc::clone(&account.client))).collect()
+    }
+
     /// Returns the entries under which the gateways are registered in the database, so that every process queries the
     /// same ones.
     #[must_use]

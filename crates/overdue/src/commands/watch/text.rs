@@ -4,12 +4,13 @@
 use std::time::Duration;
 
 use console::{duration, number};
-use finding::Finding;
+use finding::Evidence;
 use order::Deadline;
 use store::{Comparison, Delays, KnownTrades, OrderGroup, WatchedOrder};
 use time::OffsetDateTime;
 use watch::{PendingOrders, Report, StockSample};
 
+use crate::evidence_text;
 use crate::output::{escape, plain_table};
 
 /// Returns the lines of a report.
@@ -20,35 +21,48 @@ pub(crate) fn lines(report: &Report) -> Vec<String> {
         Some(ended_at) => format!("Overdue watched from {} to {}.", time(period.begun_at), time(ended_at)),
     }];
     lines.extend(since.map(|since| format!("Orders from before {} are left out.", time(since))));
-    let mut section = |question: &str, answers: Vec<String>| {
-        lines.push(format!("\n{question}"));
-        lines.extend(answers.iter().flat_map(|answer| answer.lines()).map(|line| format!("  {}", line.trim_end())));
-    };
-    section("Does it find all orders?", search(report));
-    section("What would it close, and when?", closes(comparison));
-    section("Where do the two differ?", differences(comparison));
-    if let Some(sample) = &report.stock {
-        section("Would the stock be right?", vec![stock(sample)]);
+    if period.number > 1 {
+        lines.push(format!("`overdue watch --number {}` reports the watch before this one.", period.number - 1));
     }
+
+    lines.push(section("Does it find all orders?", &search(report)));
+    lines.push(section("What would it close, and when?", &closes(comparison)));
+    lines.push(section("Where do the two differ?", &differences(comparison)));
+    lines.extend(report.stock.iter().map(|sample| section("Would the stock be right?", &[stock(sample)])));
+
     if period.ended_at.is_some() {
         let (at_once, held) = (period.closed_at_once.unwrap_or_default(), period.held.unwrap_or_default());
-        let (at_once, held) = (orders(at_once), number(held));
-        let answer = format!("{at_once} closed at once; {held} older ones waited for your decision");
-        section("What happened at the switch?", vec![answer]);
-        return lines;
+        let answer =
+            format!("{} closed at once; {} older ones waited for your decision", orders(at_once), number(held));
+        lines.push(section("What happened at the switch?", &[answer]));
+    } else {
+        lines.push(section("What would stop it?", &obstacles(report)));
+        lines.extend(decision(report));
     }
-    section("What would happen at a switch now?", switch(report));
-    section("Which payments would it refund?", refunds(comparison));
-    section("What would stop it?", obstacles(report));
+    lines
+}
+
+/// Returns the end of a report: the consequences of going live, and the evidence.
+pub(super) fn decision(report: &Report) -> Vec<String> {
+    let mut lines = vec![
+        section("What would happen at a switch now?", &switch(report)),
+        section("Which payments would it refund?", &refunds(&report.comparison)),
+    ];
+
+    let (verified, not_verified) = (report.verified.clone(), report.not_verified.clone());
+    lines.extend(evidence_text::lines(&Evidence { verified, not_verified, failed: Vec::new() }));
+
     lines.push(match report.obstacles.is_empty() {
         true => "\nnothing speaks against switching over".to_owned(),
-        false => "\nthese findings speak against switching over:".to_owned(),
+        false => "\nFailed; these findings speak against switching over:".to_owned(),
     });
-    let finding = |finding: &Finding| {
-        format!("- {}: {}\n  -> {}", escape(&finding.object), escape(&finding.problem), finding.advice)
-    };
-    lines.extend(report.obstacles.iter().map(finding));
+    lines.extend(evidence_text::items(&report.obstacles));
     lines
+}
+
+fn section(question: &str, answers: &[String]) -> String {
+    let lines: Vec<_> = answers.iter().flat_map(|answer| answer.lines()).map(str::trim_end).collect();
+    format!("\n{question}\n  {}", lines.join("\n  "))
 }
 
 /// Returns the answers to "Does it find all orders?": Overdue's count of pending orders beside the shop's own.
@@ -89,10 +103,16 @@ fn closes(comparison: &Comparison) -> Vec<String> {
 /// Returns the effect of a switch on the payments so far. The decision table refunds none of them.
 fn refunds(comparison: &Comparison) -> Vec<String> {
     let mut answers = vec!["none that were made before the switch, because you may have compensated them".to_owned()];
-    if comparison.closed_although_paid.count > 0 {
-        let count = orders(comparison.closed_although_paid.count);
-        answers.push(format!("decide yourself about the {count} above that your job closed after the payment"));
+
+    let Comparison { closed_although_paid, paid_after_close, cancelled_with_payment, paid_around_close, .. } =
+        comparison;
+    let count =
+        closed_although_paid.count + paid_after_close.count + cancelled_with_payment.count + paid_around_close.count;
+    if count > 0 {
+        answers.push(format!("decide yourself about {} with a payment that your shop has ended", orders(count)));
     }
+
+    answers.push("from then on, late and double payments (docs/payments.md)".to_owned());
     answers
 }
 
@@ -101,6 +121,12 @@ fn differences(comparison: &Comparison) -> Vec<String> {
     let groups = [
         (&comparison.never_closed, "that your job never closed"),
         (&comparison.closed_although_paid, "that your job closed although the customer had paid"),
+        (&comparison.paid_after_close, "that were paid after your job had closed them"),
+        (
+            &comparison.cancelled_with_payment,
+            "with a payment that had ended by their deadline, usually cancelled by the customer",
+        ),
+        (&comparison.paid_around_close, "that were closed and paid in an unknown sequence"),
         (&comparison.paid_afterwards, "that Overdue would have closed and that were paid afterwards"),
         (&comparison.missed_payments, "that are paid at the gateway and still pending in your shop"),
     ];
@@ -116,7 +142,7 @@ fn stock(sample: &StockSample) -> String {
                 changes.iter().map(|one| [&one.order, &one.row, &one.column, &one.change].map(|text| escape(text)));
             format!("closes would make these changes:\n{}", plain_table(&["order", "row", "column", "change"], rows))
         }
-        StockSample::NoOrders => "no order is pending, so there is no sample".to_owned(),
+        StockSample::NoOrders => "no sampled order would close".to_owned(),
         StockSample::InService => "your service changes the stock: test it with `overdue shop verify`".to_owned(),
         StockSample::Failed => "no close could be tried; the findings below give the reason".to_owned(),
     }
@@ -125,13 +151,24 @@ fn stock(sample: &StockSample) -> String {
 /// Returns what a switch now would do with the overdue orders. Held orders stay pending until an operator releases
 /// them.
 fn switch(Report { pending, own_timeout, .. }: &Report) -> Vec<String> {
-    let mut answers = match pending {
-        Some(PendingOrders { close_at_once, held, .. }) => vec![
-            format!("{} that were due in the last hour would close at once", orders(*close_at_once)),
-            format!("{} older ones would wait for your decision", number(*held)),
-        ],
-        None => vec!["unknown, because the pending orders cannot be listed".to_owned()],
+    let Some(PendingOrders { close_at_once, closing_ids, not_closing, held, .. }) = pending else {
+        return vec!["unknown, because the pending orders cannot be listed".to_owned()];
     };
+
+    let mut answers = vec![format!("{} that came due in the last hour would close at once", orders(*close_at_once))];
+    if !closing_ids.is_empty() {
+        let more = if (closing_ids.len() as u64) < *close_at_once { ", …" } else { "" };
+        answers.push(format!("  {}{more}", escape(&closing_ids.join(", "))));
+    }
+    if *not_closing > 0 {
+        answers
+            .push(format!("{} more would not: paid at the gateway, or in need of an operator", number(*not_closing)));
+    }
+    answers.push(format!("{} older ones would wait for your decision", number(*held)));
+
+    answers.push(
+        "stop your own job; avoid raising its timeout, which shops show to customers and send to gateways".to_owned(),
+    );
     answers.extend(own_timeout.iter().map(|advice| format!("to turn off your own timeout: {}", escape(advice))));
     answers
 }

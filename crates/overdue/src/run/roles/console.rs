@@ -14,7 +14,7 @@ use crate::commands::audit::GRACE;
 use crate::doctor::{self, Scope};
 use crate::failure::Failure;
 use crate::run::context::Context;
-use crate::watch_report::ORDERS_LISTED;
+use crate::watch_report::Extent;
 use crate::{servers, watch_report};
 
 /// Connections of the console per database driver.
@@ -75,6 +75,6 @@ impl CheckRunner for Checks {
     }
 
     async fn watch(&self) -> Result<Option<watch::Report>, String> {
-        watch_report::make(&self.0, None, ORDERS_LISTED).await.map_err(|failure| failure.to_string())
+        watch_report::make(&self.0, Extent::default()).await.map_err(|failure| failure.to_string())
     }
 }

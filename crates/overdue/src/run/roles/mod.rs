@@ -13,6 +13,7 @@ mod worker;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use ::api::Listener;
 use ::webhook::EndpointStates;
 use ::worker::send_reminders;
 use database::{Client, Purpose};
@@ -26,13 +27,13 @@ use super::background_task::BackgroundTask;
 use super::context::Context;
 use super::heartbeat::{HeartbeatSource, HeartbeatWriter};
 use super::http::{self, Pages};
+use super::late_payments;
 use super::metrics::RoleMetrics;
 use super::port::Port;
 use super::requirements::{BrokerRequirements, check_servers};
 use super::server_wait::{respond_during, retry_during_outage};
 use super::stores::Stores;
 use super::tasks::Tasks;
-use super::{late_payments, mode};
 use crate::failure::{Failure, Kind};
 use crate::servers;
 use crate::settings::{HttpSettings, LaneSettings, Role, RoleSettings};
@@ -44,6 +45,11 @@ pub(crate) struct Roles {
     pub(crate) gateways: Vec<String>,
     /// Address at which the process serves HTTP.
     pub(crate) address: Option<SocketAddr>,
+    pub(crate) mode: Mode,
+    /// The HTTP port, for the roles that follow a change of mode.
+    pub(super) listener: Option<Listener>,
+    /// Cancelled when the process is to stop, or its mode changes.
+    stop: CancellationToken,
     tasks: Tasks,
     metrics: RoleMetrics,
     heartbeat: BackgroundTask,
@@ -62,25 +68,28 @@ const VITAL_CONNECTIONS: usize = 2;
 impl Roles {
     /// Checks the settings and the servers, then starts the roles. It waits for a database that is unavailable, but
     /// only briefly for a broker, because some roles work without it. `only` names the roles; an empty list stands for
-    /// all that the settings allow.
+    /// all that the settings allow. `listener` is the port of earlier roles in this process.
     pub(crate) async fn start(
         only: &[Role],
         settings: &RoleSettings,
         http: &HttpSettings,
         lanes: &LaneSettings,
+        listener: Option<Listener>,
         shutdown: &CancellationToken,
     ) -> Result<Self, Failure> {
-        let (mut context, port) = Context::prepare(only, settings, http, lanes, shutdown).await?;
-        let listener = port.as_ref().map(|port| &port.listener);
-        let check = async |reason: &_| check_servers(&context, reason).await;
-        let (relay_pool, unchecked_broker) = respond_during(listener, check).await?;
+        let shutdown = &shutdown.child_token();
+        let (mut context, port) = Context::prepare(only, settings, http, lanes, listener, shutdown).await?;
+        let listener = port.as_ref().map(|port| port.listener.clone());
+        let check = async |reason: &_| check_servers(&mut context, reason).await;
+        let (relay_pool, unchecked_broker) = respond_during(listener.as_ref(), check).await?;
         let stores = Stores::of_worker(&mut context)?;
         let (mut tasks, mut endpoints, mut tidying) = (Tasks::new(&context), EndpointStates::default(), None);
         let worker = context.settles().then(|| context.gateways.metrics());
-        let mut metrics = RoleMetrics { worker, is_watching: settings.mode.watch, ..RoleMetrics::default() };
+        let mut metrics =
+            RoleMetrics { worker, is_watching: context.mode() == Mode::Watching, ..RoleMetrics::default() };
         let steps = servers::client(&settings.database, STEP_LOG_CONNECTIONS, Purpose::Settle)?;
         let vitals = servers::client(&settings.database, VITAL_CONNECTIONS, Purpose::Shop)?;
-        tasks.spawn(mode::follow(vitals.clone(), context.mode(), shutdown.clone()));
+        tasks.spawn(context.process_mode.follow(vitals.clone(), shutdown.clone()));
         if context.settles() {
             tasks.spawn(warn_of_findings(servers::client(&settings.database, 1, Purpose::Settle)?).map(Ok));
             tasks.spawn(accounts::follow(vitals.clone(), context.gateways.clone(), shutdown.clone()).map(Ok));
@@ -116,27 +125,40 @@ impl Roles {
         if let Some(port) = port {
             tasks.spawn(serve(&mut context, port, stores, &metrics, vitals.clone())?.map(Ok));
         }
-        let Context { roles, gateways, .. } = context;
+        let Context { roles, gateways, process_mode, .. } = context;
         let names: Vec<&'static str> = roles.into_iter().map(Role::name).collect();
         let step_log = gateways.step_log().writer(steps).map(|writer| BackgroundTask::spawn(|stop| writer.run(stop)));
         let roles = names.iter().map(|&name| name.to_owned()).collect();
-        let source = HeartbeatSource { roles, metrics: metrics.clone(), gateways: gateways.clone(), endpoints };
+        let source = HeartbeatSource {
+            roles,
+            follows_mode: process_mode.is_following(),
+            metrics: metrics.clone(),
+            gateways: gateways.clone(),
+            endpoints,
+        };
         let heartbeat = BackgroundTask::spawn(|stop| HeartbeatWriter::new(vitals, source).run(stop));
-        Ok(Self { names, gateways: gateways.names(), address, tasks, metrics, heartbeat, step_log, _tidying: tidying })
+        Ok(Self {
+            names,
+            gateways: gateways.names(),
+            address,
+            mode: process_mode.mode,
+            listener,
+            stop: shutdown.clone(),
+            tasks,
+            metrics,
+            heartbeat,
+            step_log,
+            _tidying: tidying,
+        })
     }
 
-    /// Returns when all roles have ended, and fails if that takes longer than `shutdown_timeout` after `shutdown`.
-    /// Until then, logs a summary of the work every `report_every`, if the summary has changed.
-    pub(crate) async fn finish(
-        mut self,
-        shutdown: &CancellationToken,
-        shutdown_timeout: Duration,
-        report_every: Duration,
-    ) -> Result<(), Failure> {
+    /// Returns when all roles have ended, and fails if that takes longer than `shutdown_timeout` once they are
+    /// to stop. Until then, logs a summary of the work every `report_every`, if the summary has changed.
+    pub(crate) async fn finish(mut self, shutdown_timeout: Duration, report_every: Duration) -> Result<(), Failure> {
         let mut report = tokio::time::interval(report_every);
         let mut last = self.metrics.summary();
         let timed_out = async {
-            shutdown.cancelled().await;
+            self.stop.cancelled().await;
             tokio::time::sleep(shutdown_timeout).await;
         };
         tokio::pin!(timed_out);

@@ -53,7 +53,8 @@ pub(super) async fn play(shop: MallShop, arrivals: Arrivals, deployment: Deploym
         Err(failure) = shop.run_job() => return Err(failure),
     };
     let report = async |orders_max| {
-        let report = watch_report::make(&deployment.scope, None, orders_max).await?;
+        let report =
+            watch_report::make(&deployment.scope, watch_report::Extent { orders_max, ..Default::default() }).await?;
         report.ok_or_else(|| Failure::other("Overdue has not watched"))
     };
     // The report is made twice: a short one for printing, and one with all orders for the comparison.
@@ -95,7 +96,7 @@ impl DemoShop for ShopWithJob {
         if self.shop.mall.has_orders_for_job().await? {
             return Ok(false);
         }
-        let comparison = store::compare(&self.client, None, u32::MAX).await?;
+        let comparison = store::compare(&self.client, store::WatchRecords::Latest, None, u32::MAX).await?;
         Ok(self.facts(comparison).await?.faults().is_empty())
     }
 }

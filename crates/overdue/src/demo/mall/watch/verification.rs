@@ -25,6 +25,8 @@ impl Facts {
         let (would_close, closed_first) = (by_id(&report.would_close), by_id(&report.closed_first));
         let groups = [&report.also_closed, &report.never_closed, &report.closed_although_paid, &report.paid_afterwards];
         let [also_closed, never_closed, closed_although_paid, paid_afterwards] = groups.map(by_id);
+        let [cancelled, paid_after_close, paid_around_close] =
+            [&report.cancelled_with_payment, &report.paid_after_close, &report.paid_around_close].map(by_id);
         let mut faults: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
         for order in &self.orders {
             let (id, trade) = (order.id.to_string(), self.trades.get(&order.number));
@@ -38,7 +40,9 @@ impl Facts {
             });
             let is_touched = order.is_modified || matches!(trade, Some(State::Closed | State::Refunded));
             let was_paid_afterwards = is_in(&would_close) && (has_money || order.state == OrderState::Paid);
-            let has_closed_paid = is_closed && has_money;
+            let is_listed_as_paid =
+                [&closed_although_paid, &cancelled, &paid_after_close, &paid_around_close].into_iter().any(is_in);
+            let blames_job = is_in(&closed_although_paid) && !self.closed_by_job.contains(&order.id);
             // Each rule is a condition that is true on a fault, and the end of the sentence about the fault. The last
             // four require that an order is in a group of the report exactly if the shop's tables and Alipay put it
             // there.
@@ -48,7 +52,10 @@ impl Facts {
                 (has_wrong_times, "would have been closed at a wrong time"),
                 (is_in(&also_closed) != (is_in(&would_close) && is_closed), "differ in whether the job closed them"),
                 (is_in(&never_closed) != (order.state == OrderState::Waiting), "differ in whether they still wait"),
-                (is_in(&closed_although_paid) != has_closed_paid, "differ in whether they closed although paid"),
+                (
+                    blames_job || is_listed_as_paid != (is_closed && has_money),
+                    "differ in whether they closed although paid",
+                ),
                 (is_in(&paid_afterwards) != was_paid_afterwards, "differ in whether they were paid afterwards"),
             ];
             for (_, fault) in rules.into_iter().filter(|(is_broken, _)| *is_broken) {

@@ -35,7 +35,7 @@ pub(super) async fn run(
         }
     };
     if period.as_ref().map_or(Mode::Closing, |period| period.mode()) != mode {
-        // The deployment has changed its mode, so `mode::follow` is about to end this process.
+        // The deployment has changed its mode, so `ProcessMode::follow` is about to stop the roles.
         return;
     }
     let is_leader = move || metrics.sweep_leader.get() == 1;

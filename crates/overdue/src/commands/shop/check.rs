@@ -1,0 +1,105 @@
+//! `overdue shop check`: tests a shop file against its database and its gateways, and changes nothing.
+
+use std::path::Path;
+
+use connector::{Connector, PlannedStatement, Report, Severity, Trial};
+use finding::Finding;
+use order::{Deadline, OrderId};
+
+use super::row_table::row_table;
+use crate::evidence_text;
+use crate::failure::Failure;
+use crate::gateway_checks::{Accounts, verify_paid_orders};
+use crate::gateways::gateways;
+use crate::output::{escape, print};
+use crate::settings::GatewaySettings;
+
+pub(super) async fn run(
+    shop: &dyn Connector,
+    file: &Path,
+    ids: &[OrderId],
+    settings: &GatewaySettings,
+) -> Result<(), Failure> {
+    let gateways = gateways(settings)?;
+    let report = shop.check(ids, &gateways.names()).await?;
+
+    let profile = shop.profile();
+    print(format_args!("{} at {}", escape(&report.server), profile.address));
+    report.trials.iter().for_each(|trial| print_trial(&report, trial, &profile.unqueried_gateways));
+    print_plan(&report.plan);
+    print_notes(&report, profile.own_timeout.as_deref());
+
+    let mut evidence = report.evidence();
+    let (accounts, credentials) = Accounts::probe(&gateways).await;
+    evidence.merge(credentials);
+
+    // The report has a time only if the file's queries have run.
+    if report.now.is_some() {
+        let command = format!("overdue shop check {}", file.display());
+        evidence.merge(verify_paid_orders(shop, &accounts, &command).await?);
+    }
+    evidence_text::lines(&evidence).iter().for_each(print);
+
+    match evidence.failed.len() {
+        0 => {
+            print("\nNo test failed. Verify the remaining points before you go live.");
+            Ok(())
+        }
+        1 => Err(Failure::negative("the check found 1 problem")),
+        count => Err(Failure::negative(format!("the check found {count} problems"))),
+    }
+}
+
+/// Prints a trial: the rows that a close or a payment changed in a transaction that was rolled back. `unqueried` names
+/// the gateways that are not queried before a close.
+fn print_trial(report: &Report, Trial { ids, order, is_payment, changes }: &Trial, unqueried: &[String]) {
+    let ids: Vec<String> = ids.iter().map(|id| escape(id.as_str())).collect();
+    let is_due = report.now.is_some_and(|now| order.deadline.is_past(now));
+    let due = if is_due { "due since" } else { "not due before" };
+    let (created, amount) = (Deadline::at(order.times.created_at), order.amount.readable());
+    print(format_args!(
+        "\nOrder {}, created {created}, {due} {}, {amount}, {} as follows:",
+        ids.join(" and "),
+        order.deadline,
+        if *is_payment { "is recorded as paid" } else { "closes" }
+    ));
+    for trade in order.trades.iter().filter(|trade| !is_payment && !unqueried.contains(&trade.gateway)) {
+        let (trade_no, gateway) = (escape(&trade.trade_no), escape(&trade.gateway));
+        print(format_args!("   (first, {gateway} is queried for the payment {trade_no})"));
+    }
+
+    print(row_table(changes));
+    if !report.has_incomplete_rollback {
+        print("Nothing was changed: the transaction was rolled back.");
+    }
+}
+
+/// Prints which statements are batched.
+fn print_plan(plan: &[PlannedStatement]) {
+    if plan.is_empty() {
+        return;
+    }
+
+    print("\nWhen several orders close together:");
+    for PlannedStatement { line, key, unbatched_because } in plan {
+        let mode = match unbatched_because {
+            Some(reason) => format!("order by order: {}", escape(reason)),
+            None => "batched".to_owned(),
+        };
+        print(format_args!("   line {line:<4} {key:<12} {mode}"));
+    }
+    print("");
+}
+
+fn print_notes(report: &Report, own_timeout: Option<&str>) {
+    for (_, Finding { problem, advice, .. }) in
+        report.findings.iter().filter(|(severity, _)| *severity == Severity::Note)
+    {
+        print(format_args!("- note: {}\n  -> {advice}", escape(problem)));
+    }
+
+    if let Some(advice) = own_timeout {
+        print("- note: when you go live, stop the shop's own timeout, because it does not query the gateway");
+        print(format_args!("  -> {}", escape(advice)));
+    }
+}

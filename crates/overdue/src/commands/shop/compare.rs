@@ -1,0 +1,89 @@
+//! `overdue shop compare`: prints the differences between the file's close and the shop's own.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use connector::{Agreement, CloseComparison, CompareRequest, Connector};
+use order::OrderId;
+
+use super::row_table::row_table;
+use crate::evidence_text;
+use crate::failure::{Failure, Kind};
+use crate::output::{escape, print, print_json, print_to_stderr};
+use crate::settings::{HumanDuration, positive};
+
+/// Seconds between two lines of progress.
+const PROGRESS_EVERY_S: u64 = 15;
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Options {
+    /// Orders to compare; default: the newest waiting order, and those of the hour before it
+    #[arg(value_name = "ORDER")]
+    ids: Vec<OrderId>,
+    /// Maximum wait for the shop to close the orders
+    #[arg(long, default_value = "1h", value_parser = positive, value_name = "DURATION")]
+    timeout: HumanDuration,
+    /// Time that the shop may take between an order's status and the rest of its close, as with a job queue
+    #[arg(long, default_value = "2s", value_parser = positive, value_name = "DURATION")]
+    grace: HumanDuration,
+    /// Output as JSON
+    #[arg(long)]
+    json: bool,
+}
+
+pub(super) async fn run(shop: &dyn Connector, options: &Options) -> Result<(), Failure> {
+    let Options { ids, timeout, grace, json } = options;
+
+    let next_line_s = AtomicU64::new(0);
+    let on_wait = |remaining: &[OrderId], waited: Duration| {
+        if waited.as_secs() >= next_line_s.load(Ordering::Relaxed) {
+            next_line_s.store(waited.as_secs() + PROGRESS_EVERY_S, Ordering::Relaxed);
+
+            let ids = escape(&remaining.iter().map(OrderId::as_str).collect::<Vec<_>>().join(", "));
+            let waited = HumanDuration(Duration::from_secs(waited.as_secs()));
+            print_to_stderr(format_args!(
+                "waiting for the shop's own timeout to close {ids}; do not cancel by hand ({waited} of {timeout})"
+            ));
+        }
+    };
+
+    let comparison =
+        shop.compare(CompareRequest { ids, timeout: timeout.0, grace: grace.0, on_wait: &on_wait }).await?;
+    if *json {
+        print_json(&comparison)?;
+    } else {
+        print_text(&comparison);
+    }
+
+    match comparison.result {
+        Agreement::Same => Ok(()),
+        Agreement::Different => Err(Failure::negative("the file does not close these orders as the shop does")),
+        Agreement::NotVerified => Err(Failure::new(Kind::Unfinished, "the close is not verified")),
+    }
+}
+
+fn print_text(CloseComparison { result, orders, diff, evidence }: &CloseComparison) {
+    if !orders.is_empty() {
+        print(format_args!("Orders: {}", escape(&orders.join(", "))));
+    }
+
+    let sections = [
+        ("Both change", &diff.both),
+        ("Intended differences", &diff.ignored),
+        ("Only the shop changes", &diff.only_shop),
+        ("Only the file changes", &diff.only_file),
+    ];
+    for (title, rows) in sections.into_iter().filter(|(_, rows)| !rows.is_empty()) {
+        print(format_args!("\n{title}:\n{}", row_table(rows)));
+    }
+
+    if !diff.hints.is_empty() {
+        print("\nHints, for these orders only; take keys, quantities and conditions from the shop's code:");
+        diff.hints.iter().for_each(|hint| print(format_args!("   {}", escape(hint))));
+    }
+
+    evidence_text::lines(evidence).iter().for_each(print);
+    if *result == Agreement::Same {
+        print("\nThe file closes these orders as the shop does.");
+    }
+}

@@ -1,0 +1,84 @@
+//! `overdue shop init`, `check` and `compare`: create and test a shop file, which describes how orders are found and
+//! closed in the shop's MySQL or MariaDB tables. `shop_service.rs` has the other subcommands.
+
+mod check;
+mod compare;
+mod row_table;
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use clap::Subcommand;
+use connector::Connector;
+use mysql::MySqlUrl;
+use order::OrderId;
+use secrecy::{ExposeSecret, SecretString};
+use shop_file::ShopFile;
+
+use super::shop_service;
+use crate::failure::Failure;
+use crate::output::{print, print_to_stderr};
+use crate::settings::{GatewaySettings, ShopDatabaseSettings};
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Args {
+    /// Print a shop file for this database. If the shop is not recognized, the file is a template that you complete
+    Init {
+        /// URL of the shop's database: `mysql://user:password@host:3306/database`
+        url: Option<SecretString>,
+        #[command(flatten)]
+        database: ShopDatabaseSettings,
+    },
+    /// Test a file: close orders and roll back, and look up paid orders at the gateway; exit 1 if a test fails
+    Check {
+        /// File of the shop
+        file: PathBuf,
+        /// Orders to close; default: due orders, or others that are waiting for payment
+        ids: Vec<OrderId>,
+        #[command(flatten)]
+        database: ShopDatabaseSettings,
+        #[command(flatten)]
+        gateways: Box<GatewaySettings>,
+    },
+    /// Predict the close of waiting orders, wait until the shop's own timeout ends them, and print the differences; exit
+    /// 1 if there are any. Use a copy of the shop without other customers
+    Compare {
+        /// File of the shop
+        file: PathBuf,
+        #[command(flatten)]
+        options: compare::Options,
+        #[command(flatten)]
+        database: ShopDatabaseSettings,
+    },
+    #[command(flatten)]
+    Service(shop_service::Args),
+}
+
+pub(crate) async fn run(args: Args) -> Result<(), Failure> {
+    match args {
+        Args::Init { url, database } => init(url.as_ref(), &database).await,
+        Args::Check { file, ids, database, gateways } => {
+            check::run(&*open(&file, &database)?, &file, &ids, &gateways).await
+        }
+        Args::Compare { file, options, database } => compare::run(&*open(&file, &database)?, &options).await,
+        Args::Service(args) => shop_service::run(args).await,
+    }
+}
+
+async fn init(url: Option<&SecretString>, settings: &ShopDatabaseSettings) -> Result<(), Failure> {
+    let given = url.map(MySqlUrl::parse).transpose().map_err(Failure::settings)?;
+    let missing =
+        || Failure::settings("name the shop's database: overdue shop init mysql://USER@HOST/DATABASE".to_owned());
+    let database = given.or(settings.url()?).ok_or_else(missing)?;
+    // `draft_file` drafts the shop file from the tables of the database. The URL is written into the file only if it
+    // was given as an argument.
+    let text = url.map(|url| url.expose_secret().trim());
+    print(mysql::draft_file(&database, text).await?.trim_end());
+    print_to_stderr("nothing in this file is verified yet: complete it, then run `overdue shop check FILE`");
+    Ok(())
+}
+
+fn open(file: &Path, settings: &ShopDatabaseSettings) -> Result<Arc<dyn Connector>, Failure> {
+    let file = ShopFile::read(file).map_err(Failure::settings)?;
+    mysql::connector(file, settings.url()?, None).map_err(Failure::settings)
+}

@@ -1,0 +1,81 @@
+//! `overdue go-live`: shows the blockers and the consequences, and ends the watch.
+
+use std::io::{IsTerminal as _, stdin, stdout};
+
+use database::Client;
+use finding::Finding;
+use store::{Mode, Processes};
+
+use super::text;
+use crate::doctor::Scope;
+use crate::failure::Failure;
+use crate::output::print;
+use crate::settings::{HumanDuration, positive};
+use crate::watch_report::Extent;
+use crate::{servers, watch_report};
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    /// Judge only the orders of this time up to now, for example since you have corrected a fault; default: all
+    #[arg(long, value_parser = positive, value_name = "DURATION")]
+    since: Option<HumanDuration>,
+    /// Go live despite blockers
+    #[arg(long)]
+    force: bool,
+    /// Do not ask for confirmation in a terminal
+    #[arg(long)]
+    yes: bool,
+    #[command(flatten)]
+    scope: Scope,
+}
+
+pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
+    let client = servers::migrated_client(&args.scope.database).await?;
+    let extent = Extent { within: args.since.map(|since| since.0), ..Extent::default() };
+
+    let report = watch_report::make(&args.scope, extent).await?;
+    let Some(mut report) = report.filter(|report| report.period.mode() == Mode::Watching) else {
+        print("Overdue is live already. `overdue watch start` starts a watch.");
+        return Ok(());
+    };
+
+    report.obstacles.extend(processes_with_flag(&client).await?);
+    print(text::decision(&report).join("\n").trim_start());
+
+    if !report.obstacles.is_empty() && !args.force {
+        return Err(Failure::negative("Overdue keeps watching: fix the findings above, or accept them with --force"));
+    }
+    if !args.yes && !is_confirmed() {
+        return Err(Failure::negative("Overdue keeps watching"));
+    }
+
+    store::set_mode(&client, Mode::Closing).await?;
+    print("\nOverdue is live. Running processes follow within seconds. To go back, run `overdue watch start`.");
+    Ok(())
+}
+
+/// Reports processes that would exit instead of following, and start another watch if they restart alone.
+async fn processes_with_flag(client: &Client) -> Result<Vec<Finding>, Failure> {
+    let processes = Processes::new(client.clone()).all().await?.into_iter();
+    let flagged = processes.filter(|process| !process.is_silent() && !process.heartbeat.follows_mode);
+
+    let findings = flagged.map(|process| {
+        Finding::new(
+            format!("process {} on {}", process.heartbeat.pid, process.heartbeat.host),
+            "has --watch (OVERDUE_WATCH), so it would exit instead of closing orders",
+            "run `overdue watch start`, then restart the process without that setting",
+        )
+    });
+    Ok(findings.collect())
+}
+
+/// Asks for confirmation in a terminal. In a script, running the command is the decision.
+fn is_confirmed() -> bool {
+    if !(stdin().is_terminal() && stdout().is_terminal()) {
+        return true;
+    }
+
+    print("\nGo live? [y/N]");
+    let mut reply = String::new();
+    stdin().read_line(&mut reply).is_ok() && matches!(reply.trim().to_lowercase().as_str(), "y" | "yes")
+}

@@ -1,0 +1,33 @@
+//! `overdue watch start`.
+
+use store::{Mode, StoreError};
+
+use crate::failure::Failure;
+use crate::output::print;
+use crate::servers;
+use crate::settings::DatabaseSettings;
+
+/// Attempts to start the watch. The first watch adds triggers, and gives way to checkouts that lock their tables.
+const ATTEMPTS_MAX: u32 = 20;
+
+pub(super) async fn run(database: &DatabaseSettings) -> Result<(), Failure> {
+    let client = servers::migrated_client(database).await?;
+    let before = Mode::of(&client).await?;
+
+    for attempt in 1.. {
+        match store::set_mode(&client, Mode::Watching).await {
+            Ok(()) => break,
+            Err(StoreError::Busy(_) | StoreError::Slow(_)) if attempt < ATTEMPTS_MAX => {}
+            Err(error) => return Err(error.into()),
+        }
+    }
+
+    print(match before {
+        Mode::Closing => "Overdue only watches until `overdue go-live`. Running processes follow within seconds.",
+        Mode::Watching => "The watch continues with its records until `overdue go-live`.",
+    });
+    print("- It closes no order or payment and starts no refund, so keep the shop's own timeout on.");
+    print("- Timers still fire, and their events and webhooks are delivered.");
+    print("- `overdue watch` reports what it would have done.");
+    Ok(())
+}

@@ -1,0 +1,33 @@
+//! Evidence about the gateways that the deployment has registered.
+
+use connector::Connector;
+use database::Client;
+use finding::{Evidence, Finding};
+use store::{Mode, StoreError};
+
+/// Names the gateways whose credentials this command lacks, and compares recent paid orders with their payments.
+/// `configured` are the gateways that it has settings for.
+pub(super) async fn examine(
+    client: &Client,
+    configured: &[String],
+    tables: Option<&dyn Connector>,
+) -> Result<Evidence, StoreError> {
+    let in_use = store::gateways_in_use(client).await?;
+    let mut evidence = Evidence::default();
+
+    // During a watch, its report covers the paid orders.
+    if !in_use.is_empty() && Mode::of(client).await? == Mode::Closing {
+        evidence = watch::recorded_payments(client, tables, None).await?.evidence(&in_use, "overdue doctor");
+    }
+
+    // Only a shop file can declare wallet payments, so elsewhere a missing payment is no proof of a fault.
+    if tables.is_none() {
+        evidence.not_verified.append(&mut evidence.failed);
+    }
+
+    for name in in_use.iter().filter(|name| !configured.contains(name)) {
+        let advice = "run overdue doctor with the gateway settings of the workers";
+        evidence.not_verified.push(Finding::new(format!("credentials for {name}"), "are not set here", advice));
+    }
+    Ok(evidence)
+}

@@ -1,0 +1,79 @@
+//! Tests the credentials of merchant accounts, and queries those that work.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use finding::{Evidence, Finding};
+use futures_util::future::join_all;
+use order::{Trade, TradeState};
+use payment::{GatewayFault, PaymentGateway};
+use uuid::Uuid;
+use worker::Gateways;
+
+/// Pause before the only retry of a query.
+const RETRY_DELAY: Duration = Duration::from_millis(500);
+
+/// Accounts whose credentials work, by gateway.
+pub(crate) struct Accounts(BTreeMap<String, Vec<Arc<dyn PaymentGateway>>>);
+
+impl Accounts {
+    /// Queries each account for a trade that does not exist. A signed "not found" proves the keys of both sides.
+    pub(crate) async fn probe(gateways: &Gateways) -> (Self, Evidence) {
+        let mut clients = gateways.account_clients();
+        clients.sort_by(|(one, _), (other, _)| one.cmp(other));
+
+        let trade_no = Uuid::now_v7().simple().to_string();
+        let responses = join_all(clients.iter().map(|(_, client)| query(&**client, &trade_no))).await;
+
+        let (mut working, mut evidence) = (Self(BTreeMap::new()), Evidence::default());
+        for ((name, client), response) in clients.into_iter().zip(responses) {
+            let account = format!("{name} ({})", client.account());
+            let Err(fault) = response else {
+                evidence.verified.push(format!("{account} accepts the credentials"));
+                working.0.entry(name).or_default().push(client);
+                continue;
+            };
+
+            let (list, advice) = match fault {
+                GatewayFault::RateLimited(_) => (&mut evidence.not_verified, "run this command again later"),
+                GatewayFault::Transient(_) => (&mut evidence.failed, "check its URL, and that this machine reaches it"),
+                _ => (&mut evidence.failed, "compare keys and IDs with the gateway's back office (docs/payments.md)"),
+            };
+            list.push(Finding::new(
+                format!("payment gateway {account}"),
+                format!("a test query failed: {fault}"),
+                advice,
+            ));
+        }
+        (working, evidence)
+    }
+
+    pub(super) fn gateways(&self) -> Vec<String> {
+        self.0.keys().cloned().collect()
+    }
+
+    /// Returns the payment of a trade, even a refunded one, from any account at its gateway.
+    pub(super) async fn payment(&self, trade: &connector::Trade) -> Result<Option<Trade>, String> {
+        let connector::Trade { gateway, trade_no } = trade;
+        let clients = self.0.get(gateway).ok_or_else(|| format!("{gateway} cannot be queried"))?;
+
+        for client in clients.iter().filter(|client| client.check_trade_no(trade_no).is_ok()) {
+            let found = query(&**client, trade_no).await.map_err(|fault| format!("{gateway}: {fault}"))?;
+            if matches!(found.state, TradeState::Paid | TradeState::Refunded | TradeState::Authorized) {
+                return Ok(Some(found));
+            }
+        }
+        Ok(None)
+    }
+}
+
+async fn query(client: &dyn PaymentGateway, trade_no: &str) -> Result<Trade, GatewayFault> {
+    match client.query(trade_no).await {
+        Err(GatewayFault::Transient(_) | GatewayFault::RateLimited(_)) => {
+            tokio::time::sleep(RETRY_DELAY).await;
+            client.query(trade_no).await
+        }
+        response => response,
+    }
+}

@@ -1,0 +1,7 @@
+//! Read-only tests of the payment gateways, for `overdue doctor` and `overdue shop check`.
+
+mod accounts;
+mod paid_orders;
+
+pub(crate) use self::accounts::Accounts;
+pub(crate) use self::paid_orders::verify_paid_orders;

@@ -1,0 +1,139 @@
+//! Looks up a shop's recent paid orders at their gateways. That tests account, `trades`, `amount_minor` and `currency`
+//! together, against payments that have really happened.
+
+use std::collections::HashMap;
+
+use connector::{Connector, ConnectorError, OrderLookup, Profile, TableOrder, Trade};
+use finding::{Evidence, Finding};
+use order::{Money, OrderId};
+use watch::{PaymentLookup, PaymentTally};
+
+use super::accounts::Accounts;
+
+/// Size of the sample. The queries run one at a time, so that they leave the rate limit to the shop.
+const ORDERS_MAX: usize = 50;
+
+/// Number of failed lookups after which the others are skipped, because each may wait for a timeout.
+const ERRORS_MAX: usize = 3;
+
+/// Returns the evidence about the payments of a shop file. `command` repeats the test.
+pub(crate) async fn verify_paid_orders(
+    shop: &dyn Connector,
+    accounts: &Accounts,
+    command: &str,
+) -> Result<Evidence, ConnectorError> {
+    let profile = shop.profile();
+    let mut evidence =
+        Evidence { not_verified: unqueried(profile, accounts, command).into_iter().collect(), ..Evidence::default() };
+    if !profile.has_trades || accounts.gateways().is_empty() {
+        return Ok(evidence);
+    }
+
+    let ids = shop.newest_paid(ORDERS_MAX).await?;
+    let (_, orders) = shop.load(&ids).await?;
+    let mut sample = Sample { profile, accounts, orders: &orders, matches: 0, mismatches: Vec::new() };
+    let (mut tally, mut errors) = (PaymentTally::default(), Vec::new());
+
+    for id in &ids {
+        match sample.look_up(id).await {
+            Ok(lookup) => tally.add(id.as_str(), lookup),
+            Err(error) => errors.push(format!("order {id}: {error}")),
+        }
+        if errors.len() == ERRORS_MAX {
+            break;
+        }
+    }
+
+    evidence.merge(tally.evidence(&accounts.gateways(), command));
+    evidence.merge(sample.amounts());
+    if let Some(error) = errors.first() {
+        let list = if errors.len() == ERRORS_MAX { &mut evidence.failed } else { &mut evidence.not_verified };
+        let problem = format!("some could not be looked up, such as {error}");
+        list.push(Finding::new("paid orders", problem, format!("fix that, then run {command}")));
+    }
+    Ok(evidence)
+}
+
+/// Describes the payments that Overdue does not query with this setup.
+fn unqueried(profile: &Profile, accounts: &Accounts, command: &str) -> Option<Finding> {
+    const RISK: &str = "an order whose payment notification is lost would close";
+
+    let (problem, fix) = if !profile.has_trades {
+        (format!("the file has no `trades`, so {RISK}"), "add the key, and configure the gateway")
+    } else if !profile.unqueried_gateways.is_empty() {
+        let problem =
+            format!("not queried at {}; if that is a real gateway, {RISK}", profile.unqueried_gateways.join(", "));
+        (problem, "remove real gateways from `unqueried_gateways`, and configure them")
+    } else if accounts.gateways().is_empty() {
+        ("no gateway can be queried".to_owned(), "configure the gateway")
+    } else {
+        return None;
+    };
+    Some(Finding::new("payments and amounts", problem, format!("{fix} (docs/payments.md), then run {command}")))
+}
+
+struct Sample<'a> {
+    profile: &'a Profile,
+    accounts: &'a Accounts,
+    /// The sampled orders, and those that share their trades.
+    orders: &'a HashMap<OrderId, OrderLookup>,
+    /// Number of payments with the expected amount.
+    matches: usize,
+    /// Descriptions of the other payments.
+    mismatches: Vec<String>,
+}
+
+impl Sample<'_> {
+    async fn look_up(&mut self, id: &OrderId) -> Result<PaymentLookup, String> {
+        let order = match self.orders.get(id) {
+            Some(OrderLookup::Order(order)) => order,
+            Some(OrderLookup::Unusable(reason) | OrderLookup::Blocked(reason)) => return Err(reason.clone()),
+            None => return Ok(PaymentLookup::Exempt),
+        };
+
+        for trade in order.trades.iter().filter(|trade| !self.profile.unqueried_gateways.contains(&trade.gateway)) {
+            let Some(payment) = self.accounts.payment(trade).await? else { continue };
+            let expected = self.expected_amount(order, trade);
+
+            match (payment.discrepancy, payment.amount) {
+                (Some(discrepancy), _) => self.mismatches.push(format!("order {id}: {discrepancy}")),
+                (None, Some(paid)) if paid == expected => self.matches += 1,
+                (None, paid) => {
+                    let paid = paid.map_or_else(|| "no amount".to_owned(), |paid| paid.readable());
+                    self.mismatches.push(format!(
+                        "order {id}: {} in the file, {paid} at {}",
+                        expected.readable(),
+                        trade.gateway
+                    ));
+                }
+            }
+            return Ok(PaymentLookup::Found(trade.gateway.clone()));
+        }
+        Ok(PaymentLookup::without_payment(order, self.profile))
+    }
+
+    /// Returns the sum of all orders of a trade.
+    fn expected_amount(&self, order: &TableOrder, trade: &Trade) -> Money {
+        let shares = self.orders.values().filter_map(|other| match other {
+            OrderLookup::Order(other) if other.trades.contains(trade) => Some(other.amount.minor),
+            _ => None,
+        });
+        Money { minor: shares.fold(0, i64::saturating_add), currency: order.amount.currency.clone() }
+    }
+
+    /// One mismatch fails, because a price before discounts is wrong only for the orders with a discount.
+    fn amounts(&self) -> Evidence {
+        let mut evidence = Evidence::default();
+        let (wrong, all) = (self.mismatches.len(), self.mismatches.len() + self.matches);
+
+        if let Some(example) = self.mismatches.first() {
+            let problem = format!("{wrong} of {all} do not fit their order, such as {example}");
+            let advice = "`amount_minor` and `currency` must be what the gateway charges, after discounts; `trades` must \
+                          return all orders of a trade; and all application IDs of the shop must be configured";
+            evidence.failed.push(Finding::new("payments", problem, advice));
+        } else if all > 0 {
+            evidence.verified.push(format!("`amount_minor` and `currency` equal the payments that were found ({all})"));
+        }
+        evidence
+    }
+}

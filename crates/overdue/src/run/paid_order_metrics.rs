@@ -1,0 +1,62 @@
+//! Metrics of paid orders without a payment at their gateway. They rise if an update of the shop changes its trade
+//! numbers, before a lost notification makes a paid order close.
+
+use std::sync::atomic::AtomicU64;
+use std::time::{Duration, Instant};
+
+use database::Client;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::registry::Registry;
+use watch::{PaymentTally, recorded_payments};
+
+use crate::order_location::OrderLocation;
+
+/// The pause after a count is `REST_FACTOR` times its duration, because a view may lack a fitting index.
+const REST_FACTOR: u32 = 50;
+const PAUSE_MIN: Duration = Duration::from_secs(10);
+
+type Labels = [(&'static str, String); 1];
+
+#[derive(Default)]
+pub(super) struct PaidOrderMetrics {
+    missing: Family<Labels, Gauge>,
+    ratio: Family<Labels, Gauge<f64, AtomicU64>>,
+}
+
+impl PaidOrderMetrics {
+    pub(super) fn register(registry: &mut Registry) -> Self {
+        let metrics = Self::default();
+        metrics.set(&PaymentTally::default());
+
+        let help = "Recent paid orders for which the gateway has no payment; gateway none: orders without a trade";
+        registry.register("paid_orders_without_payment", help, metrics.missing.clone());
+        let help = "Share of recent paid orders without a payment, from 0 to 1";
+        registry.register("paid_orders_without_payment_ratio", help, metrics.ratio.clone());
+        metrics
+    }
+
+    /// Updates the metrics until the future is dropped. After an error they keep their values, so that an alert stays.
+    pub(super) async fn run(self, client: Client, orders: OrderLocation) {
+        loop {
+            let started = Instant::now();
+            match recorded_payments(&client, orders.tables(), None).await {
+                Ok(tally) => self.set(&tally),
+                Err(error) => tracing::warn!(%error, "cannot count the paid orders without a payment"),
+            }
+            tokio::time::sleep(PAUSE_MIN.max(started.elapsed() * REST_FACTOR)).await;
+        }
+    }
+
+    fn set(&self, tally: &PaymentTally) {
+        self.missing.clear();
+        self.ratio.clear();
+
+        let gateways = tally.gateways.iter().map(|(gateway, share)| (gateway.as_str(), share));
+        for (gateway, share) in gateways.chain([("none", &tally.without_trade)]) {
+            let labels = [("gateway", gateway.to_owned())];
+            self.missing.get_or_create(&labels).set(share.missing.into());
+            self.ratio.get_or_create(&labels).set(share.ratio());
+        }
+    }
+}

@@ -1,0 +1,68 @@
+//! Chooses the orders of a comparison.
+
+use connector::{OrderLookup, TableOrder};
+use finding::Finding;
+use order::{OrderId, OrderStatus};
+use time::Duration;
+
+use super::stop::Stop;
+use crate::driver::Connection;
+use crate::orders::{Group, Schema, newest_ids, read};
+
+/// Maximum number of orders that are chosen by default.
+const ORDERS_MAX: usize = 100;
+
+/// By default, only orders this close to the newest one are chosen, because the shop may have forgotten older ones.
+const SPREAD_MAX: Duration = Duration::HOUR;
+
+const PLACE_ORDER: &str = "place an order in the shop without paying it, and run the comparison before it times out";
+
+/// Returns the named orders, or else the most recent waiting ones, oldest first. Orders that close together are grouped.
+pub(super) async fn choose(
+    connection: &mut Connection,
+    schema: Schema<'_>,
+    named: &[OrderId],
+) -> Result<Vec<Vec<OrderId>>, Stop> {
+    let mut ids = named.to_vec();
+    if named.is_empty() {
+        ids = newest_ids(connection, schema, &schema.file.orders.waiting.text, ORDERS_MAX).await?;
+        ids.reverse();
+    }
+
+    let snapshot = read(connection, schema, &ids).await?;
+    let found = snapshot.orders();
+    let mut orders = ids.iter().map(|id| waiting(id, found.get(id))).collect::<Result<Vec<_>, _>>()?;
+    orders.sort_by_key(|order| order.times.created_at);
+
+    if named.is_empty() {
+        // A wrong time zone can date an order up to a day ahead.
+        orders.retain(|order| order.times.created_at < snapshot.now + Duration::DAY);
+        let newest = orders.last().map_or(snapshot.now, |order| order.times.created_at);
+        orders.retain(|order| newest - order.times.created_at <= SPREAD_MAX);
+    }
+    if orders.is_empty() {
+        return Err(Stop::not_verified("no order is waiting for payment", PLACE_ORDER));
+    }
+
+    let mut groups = Vec::new();
+    for group in orders.iter().map(|order| Group::orders(&order.revision)) {
+        if !groups.contains(&group) {
+            groups.push(group);
+        }
+    }
+    Ok(groups)
+}
+
+/// Returns the order if the file can close it.
+pub(super) fn waiting<'a>(id: &OrderId, lookup: Option<&'a OrderLookup>) -> Result<&'a TableOrder, Stop> {
+    match lookup {
+        Some(OrderLookup::Order(order)) if order.status == OrderStatus::Pending => Ok(order),
+        Some(OrderLookup::Order(_)) => {
+            Err(Stop::not_verified(format!("order {id} does not meet `waiting`"), PLACE_ORDER))
+        }
+        Some(OrderLookup::Unusable(reason) | OrderLookup::Blocked(reason)) => {
+            Err(Stop::Failed(vec![Finding::new(format!("order {id}"), reason, "correct the file or the order")]))
+        }
+        None => Err(Stop::not_verified(format!("there is no order {id}"), "name a value of the column `id`")),
+    }
+}

@@ -1,0 +1,88 @@
+//! The tables that a comparison covers: all those in the databases that the file changes, unless it ignores them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use shop_file::{Catalog, ShopFile, TableName};
+use time::OffsetDateTime;
+
+use super::delta::Changes;
+use super::stop::Stop;
+use crate::driver::{Connection, SqlError, TableStatus};
+
+/// Tables of a comparison, with their status at its start.
+pub(super) struct Scope {
+    pub(super) tables: BTreeMap<TableName, TableStatus>,
+    /// Name of the session's database, whose tables have unqualified names here.
+    home: String,
+    databases: BTreeSet<Option<String>>,
+    ignored: Vec<String>,
+}
+
+impl Scope {
+    /// Lists the tables. Fails unless the user can read all, because the server hides the others.
+    pub(super) async fn read(connection: &mut Connection, file: &ShopFile) -> Result<Self, Stop> {
+        let home = connection.account().await?.database;
+        let targets = file.changes().flat_map(|change| change.statement.possibly_changed_tables(&Catalog::new()));
+        let databases: BTreeSet<_> =
+            targets.map(|name| name.database.filter(|database| *database != home)).chain([None]).collect();
+
+        for database in &databases {
+            if let Some(grant) = connection.missing_read_grant(database.as_deref()).await? {
+                return Err(Stop::not_verified("the shop may change tables that this user cannot read", grant));
+            }
+        }
+
+        let mut scope = Self { tables: BTreeMap::new(), home, databases, ignored: file.ignored.clone() };
+        scope.tables = scope.current(connection).await?.into_iter().map(|table| (table.name.clone(), table)).collect();
+        Ok(scope)
+    }
+
+    /// Returns the table that the file calls by this name. Some servers ignore the case of names.
+    pub(super) fn find(&self, name: &TableName) -> Option<&TableStatus> {
+        let full = |name: &TableName| name.within(&self.home).to_string().to_lowercase();
+        self.tables.get(name).or_else(|| self.tables.values().find(|table| full(&table.name) == full(name)))
+    }
+
+    /// Returns the tables whose time of the last change has moved since the start.
+    pub(super) async fn touched(&self, connection: &mut Connection) -> Result<Vec<TableName>, SqlError> {
+        let tables = self.current(connection).await?.into_iter();
+        Ok(tables.filter(|table| self.has_moved(table)).map(|table| table.name).collect())
+    }
+
+    /// Returns the tables that the shop may have changed since `start`, and those of the `predicted` changes.
+    pub(super) async fn changed_since(
+        &self,
+        connection: &mut Connection,
+        start: OffsetDateTime,
+        predicted: &Changes,
+    ) -> Result<Vec<TableStatus>, SqlError> {
+        let mut tables = self.current(connection).await?;
+        let is_changed = |table: &TableStatus| self.has_moved(table) || table.changed_at > Some(start.unix_timestamp());
+
+        // The orders have ended, so statistics that show no such change are stale, as behind some proxies.
+        if tables.iter().any(|table| is_changed(table) && predicted.contains_key(&table.name)) {
+            tables
+                .retain(|table| is_changed(table) || table.changed_at.is_none() || predicted.contains_key(&table.name));
+        }
+        Ok(tables)
+    }
+
+    fn has_moved(&self, table: &TableStatus) -> bool {
+        self.tables.get(&table.name).is_none_or(|before| before.changed_at != table.changed_at)
+    }
+
+    async fn current(&self, connection: &mut Connection) -> Result<Vec<TableStatus>, SqlError> {
+        let mut tables = Vec::new();
+        for database in &self.databases {
+            tables.extend(connection.list_tables(database.as_deref()).await?);
+        }
+
+        tables.retain(|table| !is_ignored(&self.ignored, &table.name.to_string()));
+        Ok(tables)
+    }
+}
+
+/// Returns true if the list has this `table` or `table.column`, in any case and with or without quotes.
+pub(super) fn is_ignored(ignored: &[String], name: &str) -> bool {
+    ignored.iter().any(|entry| entry.trim().replace(['`', '"'], "").eq_ignore_ascii_case(name))
+}

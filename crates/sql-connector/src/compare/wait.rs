@@ -1,0 +1,104 @@
+//! Waits until the shop has ended the orders, without holding locks.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+use connector::CompareRequest;
+use finding::Finding;
+use order::{OrderId, OrderStatus};
+use shop_file::TableName;
+
+use super::baseline::Baseline;
+use super::scope::Scope;
+use super::stop::Stop;
+use crate::driver::Connection;
+use crate::orders::{Schema, Snapshot, read};
+
+const POLL_EVERY: Duration = Duration::from_millis(250);
+
+/// Observations during the wait.
+pub(super) struct Ending {
+    /// Tables that changed well before the first order ended, so that the close is not their only writer.
+    pub(super) busy_tables: BTreeSet<TableName>,
+    /// Time from the file's deadline to the shop's close, for the first order that ended. `None` if it was deleted.
+    pub(super) delay: Option<time::Duration>,
+}
+
+pub(super) async fn until_ended(
+    connection: &mut Connection,
+    baseline: &mut Baseline,
+    scope: &Scope,
+    schema: Schema<'_>,
+    request: CompareRequest<'_>,
+) -> Result<Ending, Stop> {
+    let started = Instant::now();
+    let mut ending = Ending { busy_tables: BTreeSet::new(), delay: None };
+    let mut touched_at: BTreeMap<TableName, Instant> = BTreeMap::new();
+
+    loop {
+        let read_at = Instant::now();
+        let snapshot = read(connection, schema, request.ids).await?;
+        let remaining = still_waiting(&snapshot, request.ids)?;
+        if remaining.len() == request.ids.len() {
+            let early = touched_at.iter().filter(|(_, at)| read_at - **at >= request.grace);
+            ending.busy_tables.extend(early.map(|(table, _)| table.clone()));
+        } else if ending.delay.is_none() {
+            let ended = request.ids.iter().filter(|id| !remaining.contains(id));
+            let row = ended.filter_map(|id| snapshot.rows.get(id)).flatten().next();
+            ending.delay = row.map(|row| snapshot.now - row.times.deadline.instant());
+        }
+
+        if remaining.is_empty() {
+            break;
+        }
+        if started.elapsed() >= request.timeout {
+            return Err(timed_out(&remaining));
+        }
+
+        for table in scope.touched(connection).await? {
+            touched_at.entry(table).or_insert_with(Instant::now);
+        }
+
+        (request.on_wait)(&remaining, started.elapsed());
+        pause(connection, baseline).await?;
+    }
+
+    let ended = Instant::now();
+    while ended.elapsed() < request.grace {
+        pause(connection, baseline).await?;
+    }
+    Ok(ending)
+}
+
+async fn pause(connection: &mut Connection, baseline: &mut Baseline) -> Result<(), Stop> {
+    tokio::time::sleep(POLL_EVERY).await;
+    connection.ping().await?;
+    Ok(baseline.keep_alive().await?)
+}
+
+fn still_waiting(snapshot: &Snapshot, ids: &[OrderId]) -> Result<Vec<OrderId>, Stop> {
+    let mut waiting = Vec::new();
+
+    for id in ids {
+        match snapshot.rows.get(id) {
+            Some(Ok(row)) if row.status == OrderStatus::Pending => waiting.push(id.clone()),
+            Some(Ok(row)) if row.status == OrderStatus::Paid => {
+                let advice = "leave the next order unpaid; if nobody has paid this one, correct `paid`";
+                return Err(Stop::not_verified(format!("order {id} now meets `paid`"), advice));
+            }
+            Some(Err(mistake)) => {
+                return Err(Stop::Failed(vec![Finding::new(format!("order {id}"), mistake, "correct the file")]));
+            }
+            Some(Ok(_)) | None => {}
+        }
+    }
+    Ok(waiting)
+}
+
+fn timed_out(remaining: &[OrderId]) -> Stop {
+    let ids: Vec<_> = remaining.iter().map(OrderId::as_str).collect();
+    let advice = "start the shop's timeout job, name other orders, or raise --timeout; if the shop has closed them, \
+                  correct `waiting`";
+
+    Stop::not_verified(format!("these orders still met `waiting` at the time limit: {}", ids.join(", ")), advice)
+}

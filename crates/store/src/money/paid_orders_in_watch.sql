@@ -1,0 +1,19 @@
+-- Returns the latest paid orders of the watch as `PaidOrder`. Refunded orders are left out, and so are those with a problem, which the
+-- report lists separately.
+--
+-- $1: earliest deadline.
+-- $2: maximum number of orders.
+with paid as materialized (
+    select order_id, gateway, decision, ended_at from watched_orders
+    where status = 'paid' and not is_refunded and problem_kind is null and payment_deadline >= $1
+    order by payment_deadline desc
+    limit $2
+)
+select paid.order_id as id, paid.gateway as confirmed_by, trades.*
+from paid,
+lateral (
+    select coalesce(array_agg(t.gateway), '{}') as denied_by, coalesce(array_agg(t.trade_no), '{}') as denied_trades
+    from watched_trades t
+    -- A response that led to a decision is older than the payment.
+    where t.order_id = paid.order_id and (paid.decision is null or t.answered_at >= paid.ended_at)
+) trades

@@ -1,0 +1,26 @@
+//! Records of earlier watches, which `overdue_begin_watch` moves to the table `watch_history`.
+
+/// Selection of a watch.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum WatchRecords {
+    /// The present or last watch.
+    Latest,
+    /// The earlier watch with this number.
+    Earlier(i32),
+}
+
+impl WatchRecords {
+    /// Makes a query of the watch's tables read these records, by hiding each table behind a `with` query.
+    pub(crate) fn query(self, query: &str) -> String {
+        let Self::Earlier(number) = self else { return query.to_owned() };
+
+        let tables = ["watch_mode", "watched_orders", "watched_trades"].map(|table| {
+            format!(
+                "{table} as materialized (
+                     select r.* from watch_history h, jsonb_populate_record(null::{table}, h.record) r
+                     where h.number = {number} and h.source = '{table}')"
+            )
+        });
+        format!("with {} select * from ({query}) result", tables.join(", "))
+    }
+}

@@ -1,0 +1,68 @@
+//! Counts recent paid orders by the gateway responses that workers have stored. It calls no gateway.
+
+use connector::{Connector, OrderLookup, Profile, TableOrder};
+use database::Client;
+use order::{OrderId, OrderStatus};
+use store::{Mode, PaidOrder, StoreError};
+use time::{Duration, OffsetDateTime};
+
+use super::tally::{PaymentLookup, PaymentTally};
+
+/// Number of orders that are counted. A larger one would hide a new problem behind older payments.
+const ORDERS_MAX: i64 = 200;
+
+/// Default age of the oldest order after going live, so that an alert ends even in a shop with few orders.
+const LIVE_WINDOW: Duration = Duration::WEEK;
+
+/// Counts the latest paid orders. `tables` is the shop's database, if it has the orders.
+pub async fn recorded_payments(
+    client: &Client,
+    tables: Option<&dyn Connector>,
+    since: Option<OffsetDateTime>,
+) -> Result<PaymentTally, StoreError> {
+    let mode = Mode::of(client).await?;
+    let since = since.unwrap_or(match mode {
+        Mode::Closing => OffsetDateTime::now_utc() - LIVE_WINDOW,
+        Mode::Watching => OffsetDateTime::UNIX_EPOCH,
+    });
+
+    let mut tally = PaymentTally::default();
+    let mut unconfirmed = Vec::new();
+    for order in store::recent_paid_orders(client, mode, since, ORDERS_MAX).await? {
+        match (&order.confirmed_by, tables) {
+            (Some(gateway), _) => tally.add(&order.id, PaymentLookup::Found(gateway.clone())),
+            (None, Some(_)) => unconfirmed.extend(OrderId::new(&order.id).map(|id| (id, order))),
+            (None, None) if order.denied_by.is_empty() => {}
+            (None, None) => tally.add(&order.id, missing(&order)),
+        }
+    }
+
+    // The current shop file decides about the others, so that a correction applies to earlier orders too.
+    if let Some(tables) = tables.filter(|tables| tables.profile().has_trades && !unconfirmed.is_empty()) {
+        let ids: Vec<_> = unconfirmed.iter().map(|(id, _)| id.clone()).collect();
+        let (_, current) = tables.load(&ids).await.map_err(|error| StoreError::Unavailable(error.text))?;
+
+        for (id, recorded) in &unconfirmed {
+            if let Some(OrderLookup::Order(order)) = current.get(id)
+                && order.status == OrderStatus::Paid
+            {
+                tally.add(id.as_str(), reassess(recorded, order, tables.profile()));
+            }
+        }
+    }
+    Ok(tally)
+}
+
+/// Classifies an order without a recorded payment by its current trades.
+fn reassess(recorded: &PaidOrder, order: &TableOrder, profile: &Profile) -> PaymentLookup {
+    let was_queried = order.trades.iter().all(|trade| recorded.denied_trades.contains(&trade.trade_no));
+
+    match PaymentLookup::without_payment(order, profile) {
+        PaymentLookup::Missing(_) if !was_queried => PaymentLookup::Unanswered,
+        lookup => lookup,
+    }
+}
+
+fn missing(order: &PaidOrder) -> PaymentLookup {
+    PaymentLookup::Missing(order.denied_by.iter().cloned().zip(order.denied_trades.iter().cloned()).collect())
+}

@@ -1,0 +1,225 @@
+//! Counts paid orders with and without a payment at their gateway, and decides how many are too many.
+
+use std::collections::BTreeMap;
+
+use connector::{Profile, TableOrder};
+use finding::{Evidence, Finding};
+use serde::Serialize;
+
+/// Orders without a payment that are tolerated, because operators mark some as paid by hand. Both limits must be
+/// exceeded. The alert `OverduePaidOrdersWithoutPayment` has the same values.
+const MISSING_MAX: u32 = 2;
+const MISSING_RATIO_MAX: f64 = 0.05;
+
+/// Share of paid orders without any trade that wallets and cash can plausibly explain.
+const WITHOUT_TRADE_RATIO_MAX: f64 = 0.5;
+
+const CAUSES: &str = "look the order up in the gateway's back office. Likely causes: the shop sends another number (a \
+    suffix, one per attempt, one per client type), or uses another merchant account or gateway; unpaid orders count as \
+    paid; wallet or cash payments are not declared (docs/payments.md#paid-orders-without-a-payment)";
+
+/// Result of looking for the payment of one paid order.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum PaymentLookup {
+    /// This gateway has the payment.
+    Found(String),
+    /// None of these gateways has it. The value is a trade number that was queried there.
+    Missing(BTreeMap<String, String>),
+    /// The shop file returns no trade for the order.
+    NoTrade,
+    /// No payment is expected: the order is free, or has a trade at an unqueried gateway such as a wallet.
+    Exempt,
+    /// The gateways have not responded about all of its trades.
+    Unanswered,
+}
+
+/// Paid orders by the result of their lookup.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+pub struct PaymentTally {
+    /// Orders without a payment among those that were queried, by gateway.
+    pub gateways: BTreeMap<String, Share>,
+    /// Orders without a trade among all that are neither exempt nor unanswered.
+    pub without_trade: Share,
+    /// Number of orders for which no payment is expected.
+    pub exempt: u32,
+    /// Number of orders without a response from their gateway.
+    pub unanswered: u32,
+}
+
+/// Part of a set of paid orders that has no payment.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+pub struct Share {
+    /// Number of paid orders.
+    pub orders: u32,
+    /// Number of those without a payment.
+    pub missing: u32,
+    /// Description of one of them.
+    pub example: Option<String>,
+}
+
+impl PaymentLookup {
+    /// Classifies an order of a shop file for which no gateway has a payment.
+    #[must_use]
+    pub fn without_payment(order: &TableOrder, profile: &Profile) -> Self {
+        let is_internal = order.trades.iter().any(|trade| profile.unqueried_gateways.contains(&trade.gateway));
+
+        if is_internal || order.amount.minor == 0 {
+            Self::Exempt
+        } else if order.trades.is_empty() {
+            Self::NoTrade
+        } else {
+            Self::Missing(order.trades.iter().map(|trade| (trade.gateway.clone(), trade.trade_no.clone())).collect())
+        }
+    }
+}
+
+impl PaymentTally {
+    /// Counts an order.
+    pub fn add(&mut self, id: &str, lookup: PaymentLookup) {
+        match lookup {
+            PaymentLookup::Exempt => self.exempt += 1,
+            PaymentLookup::Unanswered => self.unanswered += 1,
+            PaymentLookup::NoTrade => self.without_trade.add_missing(format!("order {id}")),
+            PaymentLookup::Found(gateway) => {
+                self.without_trade.orders += 1;
+                self.gateways.entry(gateway).or_default().orders += 1;
+            }
+            PaymentLookup::Missing(trades) => {
+                self.without_trade.orders += 1;
+                for (gateway, trade_no) in trades {
+                    self.gateways.entry(gateway).or_default().add_missing(format!("order {id} with trade {trade_no}"));
+                }
+            }
+        }
+    }
+
+    /// Returns the conclusions. `expected` names gateways that need a paid order to count as verified, and `command`
+    /// repeats the test.
+    #[must_use]
+    pub fn evidence(&self, expected: &[String], command: &str) -> Evidence {
+        let mut evidence = Evidence::default();
+        let has_found_any = self.gateways.values().any(|share| share.missing < share.orders);
+
+        for (gateway, share @ Share { orders, missing, .. }) in &self.gateways {
+            let has_failed = share.exceeds(MISSING_RATIO_MAX) || !has_found_any;
+            let finding = share.finding(format!("payment gateway {gateway}"), "has no payment");
+
+            if has_failed {
+                evidence.failed.extend(finding);
+                continue;
+            }
+            evidence.not_verified.extend(finding);
+            if missing < orders {
+                evidence
+                    .verified
+                    .push(format!("{gateway} has the payments of {} of {orders} paid orders", orders - missing));
+            }
+        }
+
+        let finding = self.without_trade.finding("`trades`".to_owned(), "returns nothing");
+        match self.without_trade.exceeds(WITHOUT_TRADE_RATIO_MAX) {
+            true => evidence.failed.extend(finding),
+            false => evidence.not_verified.extend(finding),
+        }
+
+        evidence.not_verified.extend(self.gaps(expected, command));
+        evidence
+    }
+
+    /// Describes the orders and gateways about which nothing is known.
+    fn gaps(&self, expected: &[String], command: &str) -> Vec<Finding> {
+        let mut gaps = Vec::new();
+
+        if self.unanswered > 0 {
+            let problem = format!("{} were not looked up under their current trade numbers", self.unanswered);
+            gaps.push(Finding::new("other paid orders", problem, "overdue shop check FILE"));
+        }
+
+        if self.exempt > 0 {
+            let problem = format!("{} are free, or have a trade in `unqueried_gateways`", self.exempt);
+            let advice = format!("if customers paid them at a gateway, correct the shop file, then run {command}");
+            gaps.push(Finding::new("other paid orders", problem, advice));
+        }
+
+        for gateway in expected.iter().filter(|gateway| !self.gateways.contains_key(*gateway)) {
+            let object = format!("account, trade numbers and amounts at {gateway}");
+            let advice = format!("pay an order there, then run {command}");
+            gaps.push(Finding::new(object, "no paid order was looked up", advice));
+        }
+        gaps
+    }
+}
+
+impl Share {
+    /// Returns the share of orders without a payment, from 0 to 1.
+    #[must_use]
+    pub fn ratio(&self) -> f64 {
+        f64::from(self.missing) / f64::from(self.orders.max(1))
+    }
+
+    fn exceeds(&self, ratio_max: f64) -> bool {
+        self.missing > MISSING_MAX && self.ratio() > ratio_max
+    }
+
+    fn add_missing(&mut self, example: String) {
+        self.orders += 1;
+        self.missing += 1;
+        self.example.get_or_insert(example);
+    }
+
+    fn finding(&self, object: String, verb: &str) -> Option<Finding> {
+        let Self { orders, missing, example } = self;
+        let problem = format!("{verb} for {missing} of {orders} paid orders, such as {}", example.as_ref()?);
+        Some(Finding::new(object, problem, CAUSES))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn found(count: usize) -> Vec<PaymentLookup> {
+        vec![PaymentLookup::Found("wechat".to_owned()); count]
+    }
+
+    fn missing(count: usize, gateway: &str) -> Vec<PaymentLookup> {
+        vec![PaymentLookup::Missing([(gateway.to_owned(), "T1".to_owned())].into()); count]
+    }
+
+    fn verdicts(lookups: &[Vec<PaymentLookup>]) -> Vec<&'static str> {
+        let mut tally = PaymentTally::default();
+        lookups.concat().into_iter().for_each(|lookup| tally.add("1", lookup));
+
+        let Evidence { verified, failed, not_verified } = tally.evidence(&["wechat".to_owned()], "the check");
+        [["verified"].repeat(verified.len()), ["failed"].repeat(failed.len()), ["open"].repeat(not_verified.len())]
+            .concat()
+    }
+
+    #[test]
+    fn a_few_missing_payments_are_named_without_failing() {
+        assert_eq!(verdicts(&[found(20)]), ["verified"]);
+        assert_eq!(verdicts(&[found(20), vec![PaymentLookup::Unanswered]]), ["verified", "open"]);
+        assert_eq!(verdicts(&[found(10), missing(2, "wechat")]), ["verified", "open"]);
+        assert_eq!(verdicts(&[found(190), missing(10, "wechat")]), ["verified", "open"]);
+    }
+
+    #[test]
+    fn many_missing_payments_fail_although_some_are_found() {
+        assert_eq!(verdicts(&[found(1), missing(12, "wechat")]), ["failed"]);
+        assert_eq!(verdicts(&[found(189), missing(11, "wechat")]), ["failed"]);
+        assert_eq!(verdicts(&[found(197), missing(3, "alipay")]), ["verified", "failed"]);
+    }
+
+    #[test]
+    fn nothing_is_verified_without_a_found_payment() {
+        assert_eq!(verdicts(&[]), ["open"]);
+        assert_eq!(verdicts(&[vec![PaymentLookup::Exempt; 9]]), ["open", "open"]);
+        assert_eq!(verdicts(&[missing(1, "wechat")]), ["failed"]);
+    }
+
+    #[test]
+    fn orders_without_a_trade_fail_only_as_a_majority() {
+        assert_eq!(verdicts(&[found(5), vec![PaymentLookup::NoTrade; 5]]), ["verified", "open"]);
+        assert_eq!(verdicts(&[found(4), vec![PaymentLookup::NoTrade; 5]]), ["verified", "failed"]);
+    }
+}

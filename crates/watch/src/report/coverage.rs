@@ -1,0 +1,72 @@
+//! States what the figures of a watch prove, and what a watch cannot prove.
+
+use connector::Connector;
+use database::Client;
+use finding::{Evidence, Finding};
+use store::StoreError;
+
+use super::answers::Report;
+use super::stock_sample::StockSample;
+use crate::recorded_payments;
+
+/// Returns the evidence about the search and the closes.
+pub(super) fn of_orders(report: &Report, has_shop_file: bool) -> Evidence {
+    let mut evidence = Evidence::default();
+
+    match &report.pending {
+        Some(pending) if pending.in_shop.is_none() => {
+            let advice = "add the feature `overdue` to the service, then run overdue watch";
+            evidence.not_verified.push(Finding::new(
+                "pending orders",
+                "cannot be listed, so some may be missed",
+                advice,
+            ));
+        }
+        Some(pending) if pending.missed == 0 && report.period.is_listed => {
+            evidence.verified.push("no overdue order of the shop is missing from the watch".to_owned());
+        }
+        _ => {}
+    }
+
+    match (report.comparison.also_closed.count, report.comparison.would_close.count) {
+        (0, _) => {
+            let advice = "let the shop's job close an overdue order, then run overdue watch";
+            let problem = "the shop has closed none of those that Overdue would have";
+            evidence.not_verified.push(Finding::new("the choice of orders", problem, advice));
+        }
+        (both, all) => {
+            evidence.verified.push(format!("the shop also closed {both} of the {all} orders that Overdue would have"))
+        }
+    }
+
+    let advice = match report.stock {
+        _ if has_shop_file => "overdue shop compare FILE",
+        Some(StockSample::InService) => "overdue shop verify",
+        _ => "compare the stock sample of `overdue watch` with an order that the shop closes",
+    };
+    evidence.not_verified.push(Finding::new(
+        "the changes of a close",
+        "a watch does not compare them with the shop's",
+        advice,
+    ));
+    evidence
+}
+
+/// Counts the paid orders into the report, and adds their evidence.
+pub(super) async fn add_payments(
+    report: &mut Report,
+    client: &Client,
+    tables: Option<&dyn Connector>,
+) -> Result<(), StoreError> {
+    let gateways = store::gateways_in_use(client).await?;
+
+    report.paid_orders = recorded_payments(client, tables, report.since).await?;
+    report.merge(report.paid_orders.evidence(&gateways, "overdue watch"));
+
+    if gateways.is_empty() {
+        let problem = "no gateway is queried, so an order whose payment notification is lost would close";
+        let advice = "configure the gateway (docs/payments.md), then run overdue watch";
+        report.not_verified.push(Finding::new("payments", problem, advice));
+    }
+    Ok(())
+}

@@ -1,0 +1,109 @@
+//! For each included shop, the right file passes, and dropping a statement or changing its sign is reported.
+
+use std::collections::BTreeMap;
+
+use connector::{Agreement, CloseComparison};
+use shop_file::{ShopFile, Statement};
+use tests::{World, read, shop_tables};
+
+use super::{commit, compare_with};
+use crate::shop::{NOW, Shop, database, id};
+
+/// Columns that the files set and the real shops do not.
+const NOT_SET_BY_SHOPS: [&str; 2] = ["modify_time", "close_type"];
+
+/// Turns the expected changes of the sample orders into statements, so that the shop's close owes nothing to the file.
+fn own_close(expected: &str) -> String {
+    let mut rows: BTreeMap<_, Vec<String>> = BTreeMap::new();
+
+    for line in expected.lines().filter(|line| !line.starts_with("close ")) {
+        let [table, key, column, value] = line.splitn(4, ' ').collect::<Vec<_>>()[..] else { panic!("{line}") };
+        let value = if value == "now" { NOW.to_owned() } else { format!("'{value}'") };
+        if column != "id" && !NOT_SET_BY_SHOPS.contains(&column) {
+            rows.entry((table, key)).or_default().push(format!("{column} = {value}"));
+        }
+    }
+
+    // The reverse order makes the shop insert its rows in another sequence than the file.
+    let statements = rows.into_iter().rev().map(|((table, key), values)| {
+        let key_column = table.strip_prefix("tz_").map_or("id".to_owned(), |name| format!("{name}_id"));
+        match key.starts_with('+') {
+            true => format!("insert into {table} set {}", values.join(", ")),
+            false => format!("update {table} set {} where {key_column} = {key}", values.join(", ")),
+        }
+    });
+    statements.collect::<Vec<_>>().join("; ")
+}
+
+/// Returns each wrong variant of a file, with the table that it gets wrong.
+fn wrong_files(file: &ShopFile) -> Vec<(ShopFile, String)> {
+    let mut variants = Vec::new();
+
+    for (step_index, step) in file.close.steps.iter().enumerate() {
+        for (index, change) in step.changes.iter().enumerate() {
+            let Statement { text, line, .. } = &change.statement;
+            let table = change.statement.changed_tables(&Default::default())[0].name.to_string();
+
+            let mut dropped = file.clone();
+            dropped.close.steps[step_index].changes.remove(index);
+            variants.push((dropped, table.clone()));
+
+            for (sign, opposite) in [("+ :", "- :"), ("- :", "+ :")].into_iter().filter(|(sign, _)| text.contains(sign))
+            {
+                let mut inverted = file.clone();
+                inverted.close.steps[step_index].changes[index].statement =
+                    Statement::parse(&text.replace(sign, opposite), *line).unwrap();
+                variants.push((inverted, table.clone()));
+            }
+        }
+    }
+    variants
+}
+
+async fn compare_on_fresh_tables(shop: &Shop, file: ShopFile) -> CloseComparison {
+    let name = shop.name;
+    shop.execute(&format!("drop database {name}; create database {name}; use {name}; {}", shop_tables(name))).await;
+
+    let expected = read(&format!("tests/shops/tables/{name}.expected"));
+    let due: Vec<_> =
+        expected.lines().filter_map(|line| line.strip_prefix("close ")?.split(' ').next()).map(id).collect();
+    compare_with(&*database(file, &shop.url()), &due, async |_| commit(shop, &own_close(&expected)).await).await
+}
+
+async fn assert_only_the_right_file_passes(name: &'static str, variants: usize) {
+    let world = World::without_broker().await;
+    let shop = Shop::open(&world, name).await;
+    let file = ShopFile::parse(name, &read(&format!("examples/shops/{name}.toml"))).unwrap();
+
+    let right = compare_on_fresh_tables(&shop, file.clone()).await;
+    assert_eq!(right.result, Agreement::Same, "{right:#?}");
+
+    let wrong = wrong_files(&file);
+    assert_eq!(wrong.len(), variants);
+    for (file, table) in wrong {
+        let comparison = compare_on_fresh_tables(&shop, file).await;
+        assert_eq!(comparison.result, Agreement::Different, "{table}: {comparison:#?}");
+        assert!(comparison.diff.only_shop.iter().any(|row| row.table == table), "{table}: {comparison:#?}");
+    }
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_mistake_in_the_file_of_mall_is_reported() {
+    assert_only_the_right_file_passes("mall", 5).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_mistake_in_the_file_of_litemall_is_reported() {
+    assert_only_the_right_file_passes("litemall", 3).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_mistake_in_the_file_of_mall4j_is_reported() {
+    assert_only_the_right_file_passes("mall4j", 4).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_mistake_in_the_file_of_yudao_is_reported() {
+    assert_only_the_right_file_passes("yudao", 15).await;
+}

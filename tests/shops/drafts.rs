@@ -1,0 +1,54 @@
+//! `overdue shop init` for an unknown shop marks its guesses, and leaves money and stock to the owner.
+
+use tests::World;
+
+use crate::shop::{Shop, output_of};
+
+/// A price before and after discounts, two candidates for the SKU, and stock in two tables.
+const TABLES: &str = "drop database mall; create database mall; use mall;
+    create table ls_order (id int primary key, order_status int, create_time int, pay_time int,
+        total_amount decimal(10, 2), order_amount decimal(10, 2) comment 'to pay\\nminutes = 1');
+    create table ls_order_goods (id int primary key, order_id int, goods_id int, item_id int, goods_num int);
+    create table ls_goods (id int primary key, stock int);
+    create table ls_goods_item (id int primary key, stock int);
+    insert into ls_order values (1, 0, 1767607200, 0, 32, 20), (2, 1, 1767607200, 1767607260, 50, 45);
+    insert into ls_order_goods values (1, 1, 7, 71, 2);
+    insert into ls_goods values (7, 30);
+    insert into ls_goods_item values (71, 10)";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_draft_shows_candidates_and_the_check_lists_its_blanks() {
+    let world = World::without_broker().await;
+    let shop = Shop::open(&world, "mall").await;
+    shop.execute(TABLES).await;
+
+    let draft = String::from_utf8(world.overdue(&["shop", "init", &shop.url()]).await.stdout).unwrap();
+    for expected in [
+        "ls_order.total_amount: 50.00, 32.00",
+        "ls_order.order_amount: 45.00, 20.00  to pay",
+        "ls_order_goods.item_id: 71",
+        "ls_goods.stock: 30",
+        "ls_goods_item.stock: 10",
+        "created = \"create_time\"  # GUESS",
+    ] {
+        assert!(draft.contains(expected), "{expected} in {draft}");
+    }
+
+    shop.describe(&draft, &[]);
+    let output = output_of(shop.command(&world, &["shop", "check", &shop.file()])).await;
+    let keys: Vec<_> = output.lines().skip(1).filter_map(|line| line.rsplit('.').next()).collect();
+    assert_eq!(keys, ["waiting", "minutes", "amount_minor", "currency", "trades", "set", "rows", "must_change"]);
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_defaults_of_a_known_shop_are_listed_as_guesses() {
+    let world = World::without_broker().await;
+    let shop = Shop::open(&world, "litemall").await;
+    let file = world.overdue(&["shop", "init", &shop.url()]).await.stdout;
+    shop.describe(&String::from_utf8(file).unwrap(), &[]);
+
+    let output = output_of(shop.command(&world, &["shop", "check", &shop.file()])).await;
+    assert!(output.contains("guesses of `overdue shop init`: time_zone, minutes, currency"), "{output}");
+    world.close().await;
+}
