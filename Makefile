@@ -116,7 +116,7 @@ bench: ## measure speed beside the limits of the servers; table, JSON and plots 
 	@$(BENCH)
 
 bench-more: ## measure slow parts: hot SKU, paid orders, partitions, old orders, backlog, gateway, scale, orders in MariaDB
-	@$(BENCH) --only relay,hot,paid,partitioned,pruning,backlog,gateway,scale,shop-burst,shop-odd,shop-customers --out bench/results/more
+	@$(BENCH) --only relay,hot,paid,partitioned,pruning,backlog,gateway,scale,shop-burst,shop-odd,shop-customers,shop-compare --out bench/results/more
 
 bench-alternatives: ## measure other ways to close orders, and caches (half an hour; installs redis-server)
 	@$(BENCH) --only alternatives,hops,reads --out bench/results/alternatives

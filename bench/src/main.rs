@@ -126,15 +126,21 @@ enum Part {
     ShopOdd,
     /// Customers of the shop while orders close (more)
     ShopCustomers,
+    /// `overdue shop compare` in a large shop (more)
+    ShopCompare,
 }
 
 impl Part {
     /// Whether it runs without being named.
     fn is_usual(self) -> bool {
         use Part::{Alternatives, Anatomy, Backlog, Gateway, Hops, Hot, Paid, Partitioned, Reads, Relay, Scale};
-        use Part::{Pruning, ShopBurst, ShopCustomers, ShopOdd};
+        use Part::{Pruning, ShopBurst, ShopCompare, ShopCustomers, ShopOdd};
         let on_demand = matches!(self, Relay | Hot | Paid | Partitioned | Backlog | Gateway | Scale | Anatomy);
-        !on_demand && !matches!(self, Pruning | Hops | Alternatives | Reads | ShopBurst | ShopOdd | ShopCustomers)
+        !on_demand
+            && !matches!(
+                self,
+                Pruning | Hops | Alternatives | Reads | ShopBurst | ShopOdd | ShopCustomers | ShopCompare
+            )
     }
 }
 
@@ -357,6 +363,7 @@ async fn measure(part: Part, sizes: &Sizes, servers: &Servers, calibration: &Cal
         Part::ShopCustomers => {
             return shops::customers(servers, calibration, sizes.shop_runs, sizes.steady_s).await;
         }
+        Part::ShopCompare => return shops::comparisons(calibration, sizes.shop_runs).await,
         Part::Anatomy => return anatomy::measure(servers, sizes.scale, runs).await,
     };
     Ok(vec![one])

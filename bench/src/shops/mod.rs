@@ -3,6 +3,7 @@
 mod bench_shop;
 mod busy_shop;
 mod closing_loop;
+mod compare;
 mod customers;
 mod setup;
 mod shop_sql;
@@ -63,6 +64,12 @@ pub(crate) async fn customers(
     let run = async |shop: &BenchShop| busy_shop::measure(servers, shop, seconds).await;
     let shops = [INDEXED_MALL, INDEXED_LITEMALL, UNBATCHED_MALL];
     each_shop(&shops, calibration, runs, ("customers", &what, ""), run).await
+}
+
+/// `overdue shop compare`, for users who can and cannot see triggers.
+pub(crate) async fn comparisons(calibration: &Calibration, runs: usize) -> Result<Vec<Measurement>> {
+    let what = "`overdue shop compare` over 100 tables with 200,000 orders";
+    each_shop(&[INDEXED_MALL, UNBATCHED_MALL], calibration, runs, ("compare", what, ""), compare::measure).await
 }
 
 /// Measures something in each shop.
