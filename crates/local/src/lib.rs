@@ -7,6 +7,7 @@ mod certificates;
 mod files;
 mod install;
 mod location;
+mod ports;
 mod postgres;
 mod process;
 mod rabbitmq;

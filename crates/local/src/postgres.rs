@@ -7,8 +7,9 @@ use anyhow::{Result, ensure};
 use sysinfo::Signal;
 
 use crate::account::Account;
+use crate::ports::is_open;
 use crate::process::{self, START_MAX};
-use crate::state::{is_open, random_word};
+use crate::state::random_word;
 use crate::{certificates, files, scram};
 
 /// Settings of the profile for tests and benchmarks.

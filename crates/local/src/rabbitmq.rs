@@ -7,9 +7,10 @@ use std::process::Command;
 use anyhow::{Result, ensure};
 use sysinfo::Signal;
 
+use crate::ports::is_open;
 use crate::process::{self, START_MAX};
 use crate::search::erlang_path;
-use crate::state::{Ports, is_open};
+use crate::state::Ports;
 use crate::{certificates, files, location};
 
 /// Files from the repository, with their names in the node's folder. `conf.d` is read in the order of names.

@@ -6,6 +6,7 @@ use std::process::Command;
 
 use anyhow::{Context as _, Result};
 
+use crate::ports::PortReservation;
 use crate::postgres::{self, Postgres};
 use crate::rabbitmq::{self, RabbitMq};
 use crate::search::Programs;
@@ -77,7 +78,7 @@ impl Servers {
     /// If a server does not start, with the end of its log. The other server may be running then.
     pub fn start(&self, programs: &Programs) -> Result<State> {
         let mut state = self.state()?.map_or_else(State::new, Ok)?;
-        self.choose_ports(&mut state.ports)?;
+        let _reservation = self.choose_ports(&mut state.ports)?;
         state.write(&self.directory.join("state"))?;
 
         if let Some(folder) = &self.certificates {
@@ -134,7 +135,9 @@ impl Servers {
     /// # Errors
     /// If the primary cannot be copied, or the copy does not start.
     pub fn start_standby(&self, programs: &Programs, state: &State) -> Result<u16> {
-        let port = state.ports.unused()?;
+        let mut reservation = PortReservation::new(state.ports);
+        let port = reservation.any()?;
+
         self.standby.start_standby(&self.postgres_settings(programs, state), port)?;
         Ok(port)
     }
@@ -164,21 +167,23 @@ impl Servers {
     }
 
     /// Gives free ports to the servers that do not run.
-    fn choose_ports(&self, ports: &mut Ports) -> Result<()> {
+    fn choose_ports(&self, ports: &mut Ports) -> Result<PortReservation> {
+        let mut reservation = PortReservation::new(*ports);
+
         if self.postgres.process_id().is_none() {
-            ports.postgres = ports.keep_or_replace(ports.postgres)?;
+            ports.postgres = reservation.keep_or_replace(ports.postgres)?;
         }
 
         if self.rabbitmq.process_id().is_none() {
             // After a crash, the port mapper daemon still has its port.
             self.rabbitmq.stop();
-            ports.amqp = ports.keep_or_replace(ports.amqp)?;
-            ports.amqps = ports.keep_or_replace(ports.amqps)?;
-            ports.management = ports.keep_or_replace(ports.management)?;
-            ports.distribution = ports.keep_or_replace(ports.distribution)?;
-            ports.epmd = ports.keep_or_replace(ports.epmd)?;
+            ports.amqp = reservation.keep_or_replace(ports.amqp)?;
+            ports.amqps = reservation.keep_or_replace(ports.amqps)?;
+            ports.management = reservation.keep_or_replace(ports.management)?;
+            ports.distribution = reservation.keep_or_replace(ports.distribution)?;
+            ports.epmd = reservation.keep_or_replace(ports.epmd)?;
         }
-        Ok(())
+        Ok(reservation)
     }
 
     fn postgres_settings<'a>(&'a self, programs: &'a Programs, state: &'a State) -> postgres::Settings<'a> {

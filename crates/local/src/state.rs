@@ -2,21 +2,12 @@
 
 use std::collections::HashMap;
 use std::io::ErrorKind;
-use std::net::{Ipv4Addr, TcpStream};
-use std::ops::Range;
 use std::path::Path;
-use std::time::Duration;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result};
 use data_encoding::HEXLOWER;
 
-use crate::{files, process};
-
-/// Ports that servers may get. Systems take the ports of clients from a higher range.
-const PORTS: Range<u16> = 20_000..32_000;
-
-/// Time for which a killed server may keep its port after it has left the list of processes.
-const RELEASE_MAX: Duration = Duration::from_secs(2);
+use crate::files;
 
 /// Addresses and credentials of the servers. User, database and virtual host are all named `overdue`.
 pub struct State {
@@ -103,39 +94,6 @@ impl State {
     pub fn management_url(&self) -> String {
         format!("http://overdue:{}@127.0.0.1:{}", self.mq_password, self.ports.management)
     }
-}
-
-impl Ports {
-    /// Returns the port of a stopped server, or a free one if it has none or another program has taken it.
-    pub(crate) fn keep_or_replace(self, port: u16) -> Result<u16> {
-        if port == 0 {
-            return self.unused();
-        }
-        if process::wait_until(RELEASE_MAX, || !is_open(port)) {
-            return Ok(port);
-        }
-
-        let replacement = self.unused()?;
-        eprintln!("port {port} is taken by another program; using {replacement} instead");
-        Ok(replacement)
-    }
-
-    /// Returns a free port that is none of these.
-    pub(crate) fn unused(self) -> Result<u16> {
-        let reserved = [self.postgres, self.amqp, self.amqps, self.management, self.distribution, self.epmd];
-        for _ in PORTS {
-            let port = PORTS.start + getrandom::u32()? as u16 % (PORTS.end - PORTS.start);
-            if !reserved.contains(&port) && !is_open(port) {
-                return Ok(port);
-            }
-        }
-        bail!("found no free port on 127.0.0.1 between {} and {}", PORTS.start, PORTS.end)
-    }
-}
-
-/// Returns true if a program accepts connections on this port of 127.0.0.1.
-pub(crate) fn is_open(port: u16) -> bool {
-    TcpStream::connect((Ipv4Addr::LOCALHOST, port)).is_ok()
 }
 
 /// Returns 128 random bits in hexadecimal.
