@@ -85,9 +85,26 @@ async fn read_report(supervisor: &mut Child) -> Result<(), Failure> {
 async fn stop(mut supervisor: Child, data: &Data) -> Result<(), Failure> {
     drop(supervisor.stdin.take());
 
-    let was_killed = supervisor.wait().await.is_ok_and(|status| status.code().is_none());
-    if was_killed {
+    // A supervisor that was killed or has failed may have left servers or data behind.
+    let has_cleaned_up = supervisor.wait().await.is_ok_and(|status| status.success());
+    if !has_cleaned_up {
         data.shut_down()?;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn temporary_data_is_deleted_if_the_supervisor_fails() {
+        let directory = tempfile::tempdir().unwrap();
+        let data = Data { directory: directory.path().to_owned(), temporary: true };
+        let supervisor = Command::new("false").spawn().unwrap();
+
+        stop(supervisor, &data).await.unwrap();
+
+        assert!(!data.directory.exists());
+    }
 }
