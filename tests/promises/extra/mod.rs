@@ -8,6 +8,7 @@ mod closing;
 mod commands;
 mod crashes;
 mod database;
+mod demo;
 mod dev;
 mod doctor;
 mod doctor_advice;

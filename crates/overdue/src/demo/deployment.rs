@@ -1,6 +1,6 @@
 //! Overdue as the demo runs it: all roles in this process.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use broker::Broker;
 use store::Audit;
@@ -12,10 +12,9 @@ use super::gateway::DemoGateway;
 use crate::doctor::Scope;
 use crate::failure::Failure;
 use crate::output::print;
-use crate::run::{REPORT_EVERY, Roles, SHUTDOWN_TIMEOUT, watch_signals};
+use crate::run::{REPORT_EVERY, Roles, SHUTDOWN_TIMEOUT, retry_during_short_outage, watch_signals};
 use crate::settings::{
-    DatabaseSettings, HttpSettings, LaneSettings, ModeSettings, Role, RoleSettings, ShopSettings, WebhookSettings,
-    defaults,
+    HttpSettings, LaneSettings, ModeSettings, Role, RoleSettings, ShopSettings, WebhookSettings, defaults,
 };
 use crate::{ownership, servers};
 
@@ -36,6 +35,9 @@ const ROLES: [Role; 5] = [Role::Relay, Role::Worker, Role::Sweep, Role::Webhooks
 /// Delay of closes that the audit at the end allows.
 const GRACE: Duration = Duration::from_secs(5);
 
+/// Maximum time for the relay to catch up before the audit reports it.
+const CATCH_UP_MAX: Duration = Duration::from_mins(1);
+
 /// Message after the first signal.
 const CLOSING: &str =
     "\nNo more customers arrive. The last orders settle within seconds; press Ctrl-C again to stop at once.";
@@ -51,7 +53,7 @@ impl Deployment {
         let lane_settings = LaneSettings::of(customer_mix::timeouts());
         let webhooks = WebhookSettings { webhooks: Some(gateway.endpoints()?) };
         let topology = webhooks.topology(&lane_settings.lanes())?;
-        broker::declare(&topology, server).await?;
+        retry_during_short_outage(|| async { Ok(broker::declare(&topology, server).await?) }).await?;
         // The demo also runs if the virtual host cannot be marked as belonging to this database; the roles then warn.
         drop(ownership::mark(&servers::single_client(&args.database)?, server, &topology).await);
         let (tuning, gateways, reminders) = gateway.settings()?;
@@ -93,14 +95,27 @@ impl Deployment {
         Ok(Self { roles, shutdown, closing, scope })
     }
 
+    /// Checks the rules of Overdue's database. The roles still run, because the outbox may have the events of the last
+    /// orders, which would break a rule if no relay published them.
+    pub(super) async fn audit(&self) -> Result<Audit, Failure> {
+        let client = servers::single_client(&self.scope.database)?;
+        let started = Instant::now();
+
+        loop {
+            let audit = store::audit(&client, GRACE).await?;
+            let is_relay_behind = audit.checks.iter().any(|check| check.name == "outbox_sent" && check.violations > 0);
+            if !is_relay_behind || started.elapsed() > CATCH_UP_MAX {
+                return Ok(audit);
+            }
+
+            print("Waiting for the relay to publish the last events.");
+            tokio::time::sleep(GRACE).await;
+        }
+    }
+
     /// Stops the roles after they have finished their work.
     pub(super) async fn stop(self) -> Result<(), Failure> {
         self.shutdown.cancel();
         self.roles.finish(SHUTDOWN_TIMEOUT, REPORT_EVERY).await
     }
-}
-
-/// Checks the rules of Overdue's database.
-pub(super) async fn audit(database: &DatabaseSettings) -> Result<Audit, Failure> {
-    Ok(store::audit(&servers::single_client(database)?, GRACE).await?)
 }

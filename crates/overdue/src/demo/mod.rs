@@ -26,8 +26,10 @@ pub(crate) async fn run(mut args: Args) -> Result<(), Failure> {
     }
 
     let servers = PrivateServers::temporary(&args.programs).await?;
-    args.database.set_url(servers.state.database_url());
-    args.broker.set_url(servers.state.amqp_url());
+
+    // The servers are known to run, so a slow response only means that the machine is busy.
+    args.database.set_url(format!("{}&connect_timeout=60", servers.state.database_url()));
+    args.broker.set_url(format!("{}?connection_timeout=60000", servers.state.amqp_url()));
     args.management.set_url(servers.state.management_url());
 
     let outcome = play(&args).await;

@@ -16,7 +16,7 @@ use self::directory::{DataDirectory, Ready};
 use crate::failure::Failure;
 use crate::output::print;
 use crate::private_servers::PrivateServers;
-use crate::run::{self, Roles, watch_signals};
+use crate::run::{self, Roles, retry_during_short_outage, watch_signals};
 use crate::telemetry::log_panics;
 use crate::{ownership, servers};
 
@@ -97,7 +97,7 @@ async fn serve(
     let run = &args.run;
 
     let starting = async {
-        prepare_servers(run).await?;
+        retry_during_short_outage(|| prepare_servers(run)).await?;
         let started = Roles::start(&run.only, &run.roles, &run.http, &run.lanes, None, shutdown).await;
         started.map_err(|failure| failure.with_advice(FRESH_START))
     };

@@ -30,6 +30,7 @@ use crate::settings::{HttpSettings, HumanDuration, LaneSettings, Role, RoleSetti
 use crate::telemetry::{log_panics, write_last_lines};
 
 pub(crate) use self::roles::Roles;
+pub(crate) use self::server_wait::retry_during_short_outage;
 
 #[derive(Debug, Clone, clap::Args)]
 pub(crate) struct Args {

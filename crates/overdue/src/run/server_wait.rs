@@ -1,7 +1,7 @@
 //! Waits for servers that are unavailable when a process starts. The process waits instead of exiting, because a
 //! supervisor delays each restart longer than the one before; Kubernetes waits up to five minutes.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use api::Listener;
 use retry::Policy;
@@ -14,6 +14,9 @@ use crate::failure::Failure;
 /// earlier wait for the end of the start, which usually takes less time.
 const SILENCE_MAX: Duration = Duration::from_secs(1);
 
+/// Time after which [`retry_during_short_outage`] gives up.
+const SHORT_OUTAGE_MAX: Duration = Duration::from_mins(1);
+
 /// Calls `connect` until it succeeds, or fails for another reason than an outage, such as a wrong setting. `report`
 /// receives each outage before the next attempt. Fails with [`Failure::stopped`] if the process is to stop.
 pub(super) async fn retry_during_outage<T, F: Future<Output = Result<T, Failure>>>(
@@ -21,20 +24,36 @@ pub(super) async fn retry_during_outage<T, F: Future<Output = Result<T, Failure>
     connect: impl Fn() -> F,
     report: impl Fn(&Failure),
 ) -> Result<T, Failure> {
-    let mut delays = Policy::RECONNECT.delays();
-    let attempts = async {
-        loop {
-            let failure = match connect().await {
-                Err(failure) if failure.is_outage() => failure,
-                outcome => return outcome,
-            };
-            report(&failure);
-            let delay = delays.next_delay();
-            tracing::warn!(error = %failure, retry_in_ms = delay.as_millis(), "the process waits for a server");
-            tokio::time::sleep(delay).await;
-        }
-    };
+    let attempts = retry_for(Duration::MAX, connect, report);
     shutdown.run_until_cancelled(attempts).await.unwrap_or_else(|| Err(Failure::stopped()))
+}
+
+/// Like [`retry_during_outage`], but returns the last error after a minute, because a user is waiting at a terminal.
+pub(crate) async fn retry_during_short_outage<T, F: Future<Output = Result<T, Failure>>>(
+    connect: impl Fn() -> F,
+) -> Result<T, Failure> {
+    retry_for(SHORT_OUTAGE_MAX, connect, |_| {}).await
+}
+
+async fn retry_for<T, F: Future<Output = Result<T, Failure>>>(
+    limit: Duration,
+    connect: impl Fn() -> F,
+    report: impl Fn(&Failure),
+) -> Result<T, Failure> {
+    let started = Instant::now();
+    let mut delays = Policy::RECONNECT.delays();
+
+    loop {
+        let failure = match connect().await {
+            Err(failure) if failure.is_outage() && started.elapsed() < limit => failure,
+            outcome => return outcome,
+        };
+        report(&failure);
+
+        let delay = delays.next_delay();
+        tracing::warn!(error = %failure, retry_in_ms = delay.as_millis(), "the process waits for a server");
+        tokio::time::sleep(delay).await;
+    }
 }
 
 /// Runs `start`. If it takes longer than `SILENCE_MAX`, the HTTP port responds meanwhile that the process is alive, but

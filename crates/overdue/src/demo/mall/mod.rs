@@ -23,7 +23,7 @@ use self::mariadb::PrivateMariaDb;
 use self::summary::Outcome;
 use super::args::Args;
 use super::arrivals::Arrivals;
-use super::deployment::{Deployment, audit};
+use super::deployment::Deployment;
 use super::gateway::{DemoGateway, Needs};
 use super::report::Report;
 use super::{setup, visits};
@@ -106,7 +106,7 @@ async fn sell(args: &Args, server: &Broker, database: ShopDatabaseSettings, mall
     let overdue = servers::pool(&args.database, 1, Purpose::Shop)?;
     let shop = MallShop { mall: mall.clone(), gateway, overdue, opening };
     let report = match args.watch {
-        false => serve(args, shop, arrivals, deployment).await?,
+        false => serve(shop, arrivals, deployment).await?,
         true => watch::play(shop, arrivals, deployment).await?,
     };
     // The orders are deleted with the shop, so the next process may use another location of orders.
@@ -115,13 +115,14 @@ async fn sell(args: &Args, server: &Broker, database: ShopDatabaseSettings, mall
 }
 
 /// Serves the customers while Overdue closes their orders, and checks the shop's tables at the end.
-async fn serve(args: &Args, shop: MallShop, arrivals: Arrivals, deployment: Deployment) -> Result<Report, Failure> {
+async fn serve(shop: MallShop, arrivals: Arrivals, deployment: Deployment) -> Result<Report, Failure> {
     print("Overdue warns of payments that the shop has missed, and of trades that Alipay cannot find yet.");
     let MallShop { mall, gateway, opening, .. } = &shop;
     let visits = tokio::select! {
         visits = visits::serve(&shop, arrivals, &deployment.closing) => visits?,
         Err(failure) = shop.record_reported_payments(gateway.events()) => return Err(failure),
     };
+    let audit = deployment.audit().await?;
     deployment.stop().await?;
     let outcome = Outcome {
         visits,
@@ -129,7 +130,7 @@ async fn serve(args: &Args, shop: MallShop, arrivals: Arrivals, deployment: Depl
         tables: mall.reconcile(opening, shop_file::TIMEOUTS).await?,
         trades: gateway.trade_states(),
         hooks: gateway.hooks(),
-        audit: audit(&args.database).await?,
+        audit,
     };
     Ok(Report { lines: outcome.summary(), faults: outcome.faults() })
 }

@@ -10,7 +10,7 @@ use self::overdue_shop::{CONNECTIONS, OverdueShop};
 use self::summary::Outcome;
 use super::args::Args;
 use super::arrivals::Arrivals;
-use super::deployment::{Deployment, audit};
+use super::deployment::Deployment;
 use super::gateway::{DemoGateway, Needs};
 use super::report::Report;
 use super::{setup, visits};
@@ -33,6 +33,7 @@ pub(super) async fn play(args: &Args) -> Result<Report, Failure> {
     let demo_shop = OverdueShop::open(pool, gateway, arrivals, args.skus).await?;
     let stock_before = demo_shop.stock().await?;
     let visits = visits::serve(&demo_shop, arrivals, &deployment.closing).await?;
+    let audit = deployment.audit().await?;
     deployment.stop().await?;
 
     let mut connection = demo_shop.pool.get().await?;
@@ -44,7 +45,7 @@ pub(super) async fn play(args: &Args) -> Result<Report, Failure> {
         stock_after: shop::stock(&mut connection, &demo_shop.prefix).await?,
         revived: shop::revived(&mut connection, &demo_shop.prefix).await?,
         hooks: demo_shop.gateway.hooks(),
-        audit: audit(&args.database).await?,
+        audit,
     };
     Ok(Report { lines: outcome.summary(), faults: outcome.faults() })
 }
