@@ -121,10 +121,10 @@ async fn the_broker_stops_although_its_process_id_file_was_deleted() {
 async fn the_demo_without_urls_leaves_no_data() {
     let folder = DevFolder::create();
 
-    let output = folder.shell("TMPDIR=$PWD overdue demo --orders 20").await;
+    let output = folder.shell("TMPDIR=$PWD overdue demo --orders 20 2>&1").await;
 
     assert!(output.contains("temporary data"), "{output}");
-    assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0);
+    assert_eq!(folder.shell("find . -mindepth 1").await, "", "{output}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
