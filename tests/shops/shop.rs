@@ -184,12 +184,12 @@ impl Shop {
 
     /// Returns the same for another user, or behind a proxy.
     pub(crate) fn database_at(&self, url: &str) -> Arc<dyn Connector> {
-        database(ShopFile::read(self.file().as_ref()).unwrap(), url)
+        database(ShopFile::read(self.file().as_ref(), None).unwrap(), url)
     }
 
     /// Returns the order store of a process over this shop, with the file that comes with Overdue.
     pub(crate) fn store(&self, world: &World) -> Arc<dyn OrderStore> {
-        self.store_by(world, ShopFile::read(self.file().as_ref()).unwrap())
+        self.store_by(world, ShopFile::read(self.file().as_ref(), None).unwrap())
     }
 
     pub(crate) fn store_by(&self, world: &World, file: ShopFile) -> Arc<dyn OrderStore> {
@@ -201,7 +201,7 @@ impl Shop {
 
 pub(crate) fn database(file: ShopFile, url: &str) -> Arc<dyn Connector> {
     let url = MySqlUrl::parse(&url.to_owned().into()).unwrap();
-    mysql::connector(file, Some(url), None).unwrap()
+    mysql::connector(file, url, None)
 }
 
 fn text(row: &MySqlRow, column: usize) -> Option<String> {

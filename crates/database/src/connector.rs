@@ -37,6 +37,8 @@ pub(crate) struct Connector {
     pub(crate) certificates: Certificates,
     pub(crate) binding: Binding,
     pub(crate) target: Target,
+    /// True for the database of another application.
+    pub(crate) is_external: bool,
     /// First statements on a connection: they set the session's settings and end with `state_query`. The settings are
     /// not sent as start-up parameters, because PgBouncer would reject or drop them.
     greeting: String,
@@ -95,12 +97,22 @@ impl Connector {
             certificates: Certificates::read(url.ssl.root.as_deref(), url.ssl.identity.as_ref())?,
             binding: url.binding,
             target,
+            is_external: false,
             greeting: greeting(&session::settings(&url.settings, purpose, statement_timeout), &state_query),
             state_query,
             attempts: Arc::new(Reloadable::new(attempts(url))),
             url: url.clone(),
             address: url.address(),
         })
+    }
+
+    /// Returns a connector to the primary server of another application. It leaves the session's settings unchanged,
+    /// and does not examine row security.
+    pub(crate) fn external(url: &DatabaseUrl) -> Result<Self, DatabaseError> {
+        let state_query = format!("select {READ_ONLY}");
+        let own = Self::new(url, Purpose::Shop, Duration::ZERO)?;
+
+        Ok(Self { is_external: true, greeting: state_query.clone(), state_query, ..own })
     }
 
     /// Returns the attempts in their order.

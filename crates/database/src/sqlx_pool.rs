@@ -64,6 +64,8 @@ impl SqlxManager {
         let options = options.ssl_root_cert_from_pem(root);
         // PgBouncer rejects this parameter, and it has no effect since PostgreSQL 12.
         let options = options.extra_float_digits(None);
+        // Statements for an external database contain its data.
+        let options = if self.connector.is_external { options.disable_statement_logging() } else { options };
         match &certificates.identity {
             Some((certificate, key)) => {
                 options.ssl_client_cert_from_pem(&certificate.bytes).ssl_client_key_from_pem(&key.bytes)

@@ -1,8 +1,8 @@
 //! Names of Overdue's tables. Sessions check that row security hides no row of them, and that the search path finds no
 //! other table in their place.
 
-/// Overdue's tables. Those of [`SHOP_TABLES`] may be views over a shop's own.
-pub(crate) const TABLES: [&str; 37] = [
+/// Overdue's tables. Those of orders and stock may be views over a shop's own.
+pub const TABLES: [&str; 37] = [
     "api_requests",
     "checks",
     "freed_stock",

@@ -1,6 +1,6 @@
 //! SQL of MySQL and MariaDB. Only MySQL 8 and later execute `/*!80000 … */`, and only MariaDB executes `/*M! … */`.
 
-use shop_file::{Column, Query, TableName, TableUse, Value, quoted};
+use shop_file::{Column, Query, Syntax, TableName, TableUse, Value};
 use sql_connector::{Account, ColumnKind, Dialect};
 use time::{OffsetDateTime, PrimitiveDateTime};
 
@@ -10,6 +10,29 @@ const NAME_MAX: usize = 64;
 pub(crate) struct MySqlDialect;
 
 impl Dialect for MySqlDialect {
+    fn syntax(&self) -> Syntax {
+        Syntax::MySql
+    }
+
+    fn locks_scanned_rows(&self) -> bool {
+        true
+    }
+
+    fn select_columns(&self) -> String {
+        "select null, table_name, column_name, column_type, column_key = 'PRI', column_comment
+         from information_schema.columns where table_schema = database()
+         order by table_name, ordinal_position limit 20000"
+            .to_owned()
+    }
+
+    fn unix_time(&self) -> &'static str {
+        "unix_timestamp()"
+    }
+
+    fn string(&self, text: &str) -> String {
+        format!("'{}'", text.replace('\\', "\\\\").replace('\'', "''"))
+    }
+
     fn select_now(&self) -> &'static str {
         "select utc_timestamp(6)"
     }
@@ -87,12 +110,12 @@ impl Dialect for MySqlDialect {
         let needs_prefix = column.type_name.contains("text") || column.type_name.contains("blob");
         let length = if needs_prefix { "(64)" } else { "" };
 
-        format!("create index {} on {} ({}{length});", quoted(&name), table.quoted(), quoted(&column.name))
+        format!("create index {} on {} ({}{length});", quoted(&name), table.quoted(Syntax::MySql), quoted(&column.name))
     }
+}
 
-    fn grant(&self, privileges: &str, table: &TableName, account: &Account) -> String {
-        format!("grant {privileges} on {} to {};", table.within(&account.database).quoted(), grantee(account))
-    }
+pub(crate) fn quoted(name: &str) -> String {
+    Syntax::MySql.quoted(name)
 }
 
 /// Returns the user as `'name'@'host'`.

@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 use finding::Finding;
-use shop_file::{Query, Row, Table, TableName};
+use shop_file::{Query, Row, Syntax, Table, TableName, Value};
 use sql_connector::{
     Account, Dialect, Executed, FullRead, LockWait, NoWait, ResultColumn, Rollback, ServerInfo, Session, SqlError,
     TableStatus,
@@ -13,7 +13,7 @@ use sqlx::{
 };
 
 use crate::catalog;
-use crate::dialect::MySqlDialect;
+use crate::dialect::{MySqlDialect, grantee};
 use crate::error::{commit_error, sql_error};
 use crate::setup::Server;
 use crate::values::{column_kind, literal};
@@ -83,6 +83,10 @@ impl Session for MySqlSession {
         self.run("rollback to savepoint overdue_snapshot").await.map(drop)
     }
 
+    async fn run_deferred(&mut self) -> Result<(), SqlError> {
+        Ok(())
+    }
+
     async fn commit(&mut self) -> Result<(), SqlError> {
         raw_text("COMMIT", &mut self.connection).await.map(drop).map_err(commit_error)
     }
@@ -111,6 +115,7 @@ impl Session for MySqlSession {
             name: column.name().to_lowercase(),
             type_name: column.type_info().name().to_owned(),
             kind: column_kind(column.type_info()),
+            null: Value::Null,
         });
         Ok(columns.collect())
     }
@@ -124,12 +129,23 @@ impl Session for MySqlSession {
         catalog::table(name, &self.server, &mut self.connection).await
     }
 
-    async fn list_tables(&mut self, database: Option<&str>) -> Result<Vec<TableStatus>, SqlError> {
-        catalog::list_tables(database, &mut self.connection).await
+    async fn list_tables(&mut self, qualifiers: &[String]) -> Result<Vec<TableStatus>, SqlError> {
+        let mut tables = catalog::list_tables(None, &mut self.connection).await?;
+        for database in qualifiers {
+            tables.extend(catalog::list_tables(Some(database), &mut self.connection).await?);
+        }
+        Ok(tables)
     }
 
     async fn missing_read_grant(&mut self, database: Option<&str>) -> Result<Option<String>, SqlError> {
         catalog::missing_read_grant(database, &mut self.connection).await
+    }
+
+    async fn grants(&mut self, privileges: &[&str], table: &TableName) -> Result<Vec<String>, SqlError> {
+        let account = self.account().await?;
+        let table = table.within(&account.database).quoted(Syntax::MySql);
+
+        Ok(vec![format!("grant {} on {table} to {};", privileges.join(", "), grantee(&account))])
     }
 
     async fn transaction_problems(&mut self, name: &TableName) -> Result<Vec<Finding>, SqlError> {
@@ -138,7 +154,7 @@ impl Session for MySqlSession {
 
     async fn server(&mut self) -> Result<ServerInfo, SqlError> {
         let Server { version, is_read_only, .. } = Server::read(&mut self.connection).await?;
-        Ok(ServerInfo { version, is_read_only })
+        Ok(ServerInfo { version, is_read_only, search_path: None })
     }
 
     async fn account(&mut self) -> Result<Account, SqlError> {

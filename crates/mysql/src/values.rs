@@ -77,6 +77,7 @@ pub(crate) fn bind(value: &Value, arguments: &mut MySqlArguments) -> String {
 /// Returns a value as SQL, between spaces. Strings are written in hexadecimal, so that nothing can end the literal.
 pub(crate) fn literal(value: &Value) -> String {
     let sql = match value {
+        Value::Typed(value, _) => literal(value),
         // `limit` accepts only bare digits.
         Value::Null | Value::Int(0..) | Value::Unsigned(_) => value.to_string(),
         Value::Int(_) | Value::Decimal(_) => format!("({value})"),

@@ -67,7 +67,7 @@ async fn send_packet(statements: &[String], connection: &mut MySqlConnection) ->
         match response {
             Ok(done) => {
                 let first_id = Some(done.last_insert_id()).filter(|id| *id > 0);
-                results.push(Ok(Executed { matched: done.rows_affected(), first_id }));
+                results.push(Ok(Executed { matched: done.rows_affected(), first_id, returned: Vec::new() }));
             }
             Err(error) => {
                 // An error after the last result counts for the last statement.

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::fmt;
 
-use crate::syntax::quoted;
+use crate::syntax::Syntax;
 
 /// Tables by the name that the file uses. A table whose definition cannot be read is missing.
 pub type Catalog = HashMap<TableName, Table>;
@@ -11,7 +11,7 @@ pub type Catalog = HashMap<TableName, Table>;
 /// Name of a table or view.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TableName {
-    /// Database, unless it is that of the connection.
+    /// Qualifier of the name: a database in MySQL, a schema in PostgreSQL.
     pub database: Option<String>,
     /// Name without quotes.
     pub table: String,
@@ -41,6 +41,8 @@ pub enum Triggers {
     Absent,
     /// The table has a trigger.
     Present,
+    /// The table has a trigger that runs at the commit.
+    Deferred,
     /// The user lacks the privilege to list them.
     #[default]
     Hidden,
@@ -51,9 +53,9 @@ pub enum Triggers {
 pub struct Column {
     /// Name as declared.
     pub name: String,
-    /// Type in lower case, without length or attributes, such as `varchar`.
+    /// Type without length or attributes, such as `varchar`.
     pub type_name: String,
-    /// Rules of equality, for integers and strings.
+    /// Rules of equality, for integers, strings and UUIDs.
     pub key_type: Option<KeyType>,
     /// True if the server numbers new rows in this column.
     pub is_auto_increment: bool,
@@ -68,6 +70,8 @@ pub enum KeyType {
     Integer,
     /// Comparison of strings in this collation.
     Text(String),
+    /// Comparison of UUIDs.
+    Uuid,
 }
 
 /// Definition of an index.
@@ -83,8 +87,8 @@ pub struct Index {
 
 impl TableName {
     /// Returns the name as SQL.
-    pub fn quoted(&self) -> String {
-        self.database.iter().chain([&self.table]).map(|name| quoted(name)).collect::<Vec<_>>().join(".")
+    pub fn quoted(&self, syntax: Syntax) -> String {
+        self.database.iter().chain([&self.table]).map(|name| syntax.quoted(name)).collect::<Vec<_>>().join(".")
     }
 
     /// Returns the name with this database, unless it has one.
@@ -107,6 +111,11 @@ impl Table {
     /// Returns a column by its name in lower case.
     pub fn column(&self, name: &str) -> Option<&Column> {
         self.columns.iter().find(|column| column.name.to_lowercase() == name)
+    }
+
+    /// Returns the declared spelling of a column, whose name is given in lower case.
+    pub fn spelling<'a>(&'a self, name: &'a str) -> &'a str {
+        self.column(name).map_or(name, |column| &column.name)
     }
 
     /// Returns the columns of the primary key, or none if there is no such key.

@@ -16,6 +16,6 @@ pub use file::{
 };
 pub use plan::{Operation, Plan, Reason, Stage};
 pub use statement::{Action, KeyedUpdate, ORDER_ID, Parameters, Query, Statement, TableUse};
-pub use syntax::quoted;
+pub use syntax::Syntax;
 pub use time_zone::TimeZone;
 pub use value::{Row, Value};

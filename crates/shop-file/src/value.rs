@@ -2,6 +2,7 @@
 
 use std::cmp::Ordering;
 use std::fmt;
+use std::sync::Arc;
 
 use data_encoding::HEXLOWER;
 use order::OrderId;
@@ -32,6 +33,8 @@ pub enum Value {
     Time(String),
     /// Date and time in the session's time zone.
     DateTime(PrimitiveDateTime),
+    /// Value with the SQL name of its type, for a server that cannot infer the type from a literal.
+    Typed(Box<Value>, Arc<str>),
 }
 
 /// Row of a result, with the names of its columns in lower case.
@@ -56,9 +59,17 @@ impl Row {
 }
 
 impl Value {
+    /// Returns the value without the name of its type.
+    pub fn untyped(&self) -> &Self {
+        match self {
+            Self::Typed(value, _) => value,
+            value => value,
+        }
+    }
+
     /// Returns the value if it is a whole number, such as `3`, `3.00` or `'3'`.
     pub fn integer(&self) -> Option<i64> {
-        match self {
+        match self.untyped() {
             Self::Int(number) => Some(*number),
             Self::Decimal(text) if text.contains('.') => text.trim_end_matches('0').strip_suffix('.')?.parse().ok(),
             Self::Text(_) | Self::Bytes(_) => self.to_string().trim().parse().ok(),
@@ -68,7 +79,7 @@ impl Value {
 
     /// Returns the value as an order ID or trade number, in which `101.00` is `101`.
     pub fn to_key(&self) -> String {
-        match (self, self.integer()) {
+        match (self.untyped(), self.integer()) {
             (Self::Decimal(_), Some(number)) => number.to_string(),
             _ => self.to_string(),
         }
@@ -76,7 +87,7 @@ impl Value {
 
     /// Returns a number. Shops also store numbers as texts, as in tables of settings.
     pub fn number(&self) -> Option<f64> {
-        match self {
+        match self.untyped() {
             #[expect(clippy::cast_precision_loss, reason = "minutes and amounts are far below 2^53")]
             Self::Int(number) => Some(*number as f64),
             Self::Float(number) => Some(*number),
@@ -92,7 +103,7 @@ impl Value {
         const MILLISECONDS_FROM: i64 = 100_000_000_000;
         // Larger numbers are something else, such as 20261222100000.
         const MILLISECONDS_TO: i64 = 10_000_000_000_000;
-        match self {
+        match self.untyped() {
             Self::DateTime(time) => Some(time.assume_utc()),
             Self::Decimal(_) => Self::Int(self.integer()?).instant(),
             Self::Int(seconds @ 1..MILLISECONDS_FROM) => OffsetDateTime::from_unix_timestamp(*seconds).ok(),
@@ -105,12 +116,12 @@ impl Value {
 
     /// Compares values, so that all transactions change rows in the same order.
     pub fn compare(&self, other: &Self) -> Ordering {
-        match (self, other) {
+        match (self.untyped(), other.untyped()) {
             (Self::Int(one), Self::Int(other)) => one.cmp(other),
             (Self::Unsigned(one), Self::Unsigned(other)) => one.cmp(other),
             (Self::Int(_), Self::Unsigned(_)) => Ordering::Less,
             (Self::Unsigned(_), Self::Int(_)) => Ordering::Greater,
-            (Self::Decimal(_), Self::Decimal(_)) => {
+            (Self::Decimal(_) | Self::Int(_), Self::Decimal(_) | Self::Int(_)) => {
                 self.number().partial_cmp(&other.number()).unwrap_or(Ordering::Equal)
             }
             _ => self.to_string().cmp(&other.to_string()),
@@ -131,6 +142,7 @@ impl fmt::Display for Value {
                 Ok(text) => f.write_str(text),
                 Err(_) => f.write_str(&HEXLOWER.encode(bytes)),
             },
+            Self::Typed(value, _) => value.fmt(f),
             Self::Date(date) => date.fmt(f),
             Self::DateTime(time) => {
                 write!(f, "{} {}", time.date(), time.time().replace_nanosecond(0).unwrap_or(time.time()))

@@ -1,23 +1,29 @@
 //! State that loads, closes, searches and checks share.
 
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
 use connector::ErrorKind;
 use shop_file::{Catalog, ShopFile};
 use time::OffsetDateTime;
-use tokio::sync::OnceCell;
 
 use crate::driver::{Connection, Driver, Pool, SqlError};
 use crate::orders::{Columns, Schema, now};
+
+/// Time after which the types of the columns are read again, because a migration of the shop may change them.
+const COLUMNS_AGE_MAX: Duration = Duration::from_secs(1);
 
 /// A shop's database: the connections to it, and the file that describes its orders.
 pub(crate) struct Database {
     pub(crate) file: ShopFile,
     pub(crate) pool: Pool,
-    columns: OnceCell<Columns>,
+    /// Types of the columns, and the time at which they were read.
+    columns: Mutex<Option<(Columns, Instant)>>,
 }
 
 impl Database {
     pub(crate) fn new(file: ShopFile, driver: Box<dyn Driver>) -> Self {
-        Self { file, pool: Pool::new(driver), columns: OnceCell::new() }
+        Self { file, pool: Pool::new(driver), columns: Mutex::default() }
     }
 
     /// Checks that the server accepts changes and has the table of orders. Returns its time.
@@ -34,9 +40,15 @@ impl Database {
         checking.await
     }
 
-    /// Returns the schema. The types of the columns are read once.
+    /// Returns the file with the current types of its columns.
     pub(crate) async fn schema(&self, connection: &mut Connection) -> Result<Schema<'_>, SqlError> {
-        let columns = *self.columns.get_or_try_init(|| Columns::read(connection, &self.file)).await?;
+        let cache = || self.columns.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((columns, _)) = cache().filter(|(_, read_at)| read_at.elapsed() < COLUMNS_AGE_MAX) {
+            return Ok(Schema { file: &self.file, columns });
+        }
+
+        let columns = Columns::read(connection, &self.file).await?;
+        *cache() = Some((columns, Instant::now()));
         Ok(Schema { file: &self.file, columns })
     }
 

@@ -38,12 +38,11 @@ impl SqlConnector {
 
 fn profile(file: &ShopFile, driver: &impl Driver) -> Profile {
     let orders = &file.orders;
-    let table = orders.table.text.replace('`', "");
     let zone = file.time_zone.as_ref().map_or("", TimeZone::as_str);
 
     Profile {
         address: driver.address().to_owned(),
-        table: if table.contains('.') { table } else { format!("{}.{table}", driver.database()) },
+        table: driver.qualified_table(file),
         own_timeout: file.own_timeout.clone(),
         has_trades: orders.trades.is_some(),
         unqueried_gateways: orders.unqueried_gateways.clone(),

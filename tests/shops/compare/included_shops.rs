@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use connector::{Agreement, CloseComparison};
-use shop_file::{ShopFile, Statement};
+use shop_file::{ShopFile, Statement, Syntax};
 use tests::{World, read, shop_tables};
 
 use super::{commit, compare_with};
@@ -52,7 +52,7 @@ fn wrong_files(file: &ShopFile) -> Vec<(ShopFile, String)> {
             {
                 let mut inverted = file.clone();
                 inverted.close.steps[step_index].changes[index].statement =
-                    Statement::parse(&text.replace(sign, opposite), *line).unwrap();
+                    Statement::parse(&text.replace(sign, opposite), *line, Syntax::MySql).unwrap();
                 variants.push((inverted, table.clone()));
             }
         }

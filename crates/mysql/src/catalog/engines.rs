@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use finding::Finding;
-use shop_file::{Catalog, Statement, TableName};
+use shop_file::{Catalog, Statement, Syntax, TableName};
 use sql_connector::SqlError;
 use sqlx::mysql::MySqlConnection;
 
@@ -29,8 +29,10 @@ pub(crate) async fn engine_problems(
         }
         for engine in about_table(UNSAFE_ENGINE, ["t.table_schema", "t.table_name"], &name, connection).await? {
             let problem = format!("the table {} has the engine {engine}, which has no transactions", name.table);
-            let advice =
-                format!("without them, a close can be left half done: alter table {} engine = InnoDB", name.quoted());
+            let advice = format!(
+                "without them, a close can be left half done: alter table {} engine = InnoDB",
+                name.quoted(Syntax::MySql)
+            );
             findings.push(Finding::new(name.to_string(), problem, advice));
         }
         unchecked.extend(changed_with(&name, connection).await?);
@@ -45,7 +47,7 @@ async fn changed_with(name: &TableName, connection: &mut MySqlConnection) -> Res
 
     let select = "select view_definition from information_schema.views where";
     for definition in about_table(select, ["table_schema", "table_name"], name, connection).await? {
-        let Ok(view) = Statement::parse(&definition, 0) else { continue };
+        let Ok(view) = Statement::parse(&definition, 0, Syntax::MySql) else { continue };
         tables.extend(view.tables().iter().map(|table| table.name.within(database)));
     }
 
@@ -62,5 +64,7 @@ fn embedded_change(part: &str) -> Option<Statement> {
     let lower_case = part.to_ascii_lowercase();
     let starts = ["insert", "replace", "update", "delete"].into_iter().flat_map(|verb| lower_case.match_indices(verb));
 
-    starts.filter_map(|(start, _)| Statement::parse(&part[start..], 0).ok()).find(|change| change.action().is_some())
+    starts
+        .filter_map(|(start, _)| Statement::parse(&part[start..], 0, Syntax::MySql).ok())
+        .find(|change| change.action().is_some())
 }

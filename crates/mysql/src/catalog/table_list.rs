@@ -1,18 +1,19 @@
 //! Lists the tables of a database with their statistics, and tests whether the list is complete.
 
-use shop_file::{Query, Row, TableName, quoted};
+use shop_file::{Query, Row, TableName};
 use sql_connector::{Cause, SqlError, TableStatus};
 use sqlx::mysql::MySqlConnection;
 
 use super::information_schema::account;
-use crate::dialect::grantee;
+use crate::dialect::{grantee, quoted};
 use crate::error::{error_code, sql_error};
 use crate::wire::{fetch, raw_text, run_text};
 
 const NO_SUCH_TABLE: u16 = 1146;
 
 /// `update_time` is reliable only for unpartitioned InnoDB tables, and only while they stay in the server's cache.
-const LIST: &str = "select t.table_name as name, t.table_rows as size, e.transactions = 'YES' as has_snapshots,
+const LIST: &str = "select t.table_name as name, t.table_schema, t.table_rows as size,
+        e.transactions = 'YES' as has_snapshots,
         unix_timestamp(t.update_time) as changed_at, @@table_definition_cache as cache_size,
         t.engine = 'InnoDB' and coalesce(t.create_options, '') not like '%partitioned%' as is_tracked
     from information_schema.tables t left join information_schema.engines e on e.engine = t.engine
@@ -38,9 +39,11 @@ pub(crate) async fn list_tables(
 
         TableStatus {
             name: TableName { database: database.map(str::to_owned), table: row.at(0).to_string() },
+            qualifier: row.at(1).to_string(),
             rows: number("size").unsigned_abs(),
             has_snapshots: number("has_snapshots") == 1,
             changed_at: is_tracked.then(|| number("changed_at")),
+            writes: None,
         }
     };
     Ok(rows.iter().map(status).collect())

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use connector::ErrorKind;
-use shop_file::{Column, Index, KeyType, Row, Table, TableName, Value};
+use shop_file::{Column, Index, KeyType, Row, Syntax, Table, TableName, Value};
 use sql_connector::{Account, SqlError};
 use sqlx::mysql::MySqlConnection;
 
@@ -19,7 +19,7 @@ pub(crate) async fn table(
     server: &Server,
     connection: &mut MySqlConnection,
 ) -> Result<Table, SqlError> {
-    let quoted = name.quoted();
+    let quoted = name.quoted(Syntax::MySql);
     let columns = run_text(&format!("show full columns from {quoted}"), connection).await?;
     let index_parts = optional(run_text(&format!("show index from {quoted}"), connection).await)?;
 
@@ -51,7 +51,7 @@ async fn create_statement(
         return Ok(String::new());
     }
 
-    let rows = run_text(&format!("show create table {}", name.quoted()), connection).await?;
+    let rows = run_text(&format!("show create table {}", name.quoted(Syntax::MySql)), connection).await?;
     Ok(rows.first().map(|row| text(row, "create table")).unwrap_or_default())
 }
 

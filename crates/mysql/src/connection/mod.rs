@@ -8,9 +8,9 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use connector::{Connector, ErrorKind};
+use connector::{Connector, ConnectorError, ErrorKind};
 use finding::Finding;
-use shop_file::{BadShopFile, ShopFile, TimeZone};
+use shop_file::{ShopFile, TimeZone};
 use sql_connector::{Cause, Connection, Driver, SqlConnector, SqlError};
 use text::{Reloadable, Verdict};
 
@@ -25,27 +25,21 @@ pub type ReadUrl = Arc<dyn Fn() -> Option<MySqlUrl> + Send + Sync>;
 /// Time limit for opening a connection.
 const CONNECT_MAX: Duration = Duration::from_secs(5);
 
-/// Returns the connector for a shop file, without connecting yet. `url` replaces the URL in the file.
-pub fn connector(
-    mut file: ShopFile,
-    url: Option<MySqlUrl>,
-    read_again: Option<ReadUrl>,
-) -> Result<Arc<dyn Connector>, BadShopFile> {
-    let name = &file.name;
-    let url = match (url, &file.url) {
-        (Some(url), _) => url,
-        (None, Some(url)) => MySqlUrl::parse(url).map_err(|mistake| BadShopFile(format!("{name}: {mistake}")))?,
-        (None, None) => {
-            return Err(BadShopFile(format!("{name} has no `url`: add it, or set OVERDUE_SHOP_DATABASE_URL")));
-        }
-    };
-
+/// Returns the connector for a shop file, without connecting yet.
+pub fn connector(mut file: ShopFile, url: MySqlUrl, read_again: Option<ReadUrl>) -> Arc<dyn Connector> {
     file.time_zone = file.time_zone.or_else(|| url.time_zone.clone());
     let driver = MySqlDriver::new(url, read_again, file.time_zone.clone());
-    Ok(Arc::new(SqlConnector::new(file, driver)))
+
+    Arc::new(SqlConnector::new(file, driver))
 }
 
-pub(crate) struct MySqlDriver {
+/// Returns a first shop file for a database. `url_text` is written into it.
+pub async fn draft_file(url: MySqlUrl, url_text: Option<&str>) -> Result<String, ConnectorError> {
+    let time_zone = url.time_zone.clone();
+    sql_connector::draft_file(MySqlDriver::new(url, None, None), url_text, time_zone.as_ref()).await
+}
+
+struct MySqlDriver {
     address: String,
     database: String,
     url: Reloadable<MySqlUrl>,
@@ -57,7 +51,7 @@ pub(crate) struct MySqlDriver {
 }
 
 impl MySqlDriver {
-    pub(crate) fn new(url: MySqlUrl, read_again: Option<ReadUrl>, time_zone: Option<TimeZone>) -> Self {
+    fn new(url: MySqlUrl, read_again: Option<ReadUrl>, time_zone: Option<TimeZone>) -> Self {
         Self {
             address: url.address(),
             database: url.database.clone(),
@@ -95,8 +89,9 @@ impl Driver for MySqlDriver {
         &self.address
     }
 
-    fn database(&self) -> &str {
-        &self.database
+    fn qualified_table(&self, file: &ShopFile) -> String {
+        let table = file.orders.table.text.replace('`', "");
+        if table.contains('.') { table } else { format!("{}.{table}", self.database) }
     }
 
     fn warning(&self) -> Option<&Finding> {

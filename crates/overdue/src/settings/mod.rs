@@ -25,6 +25,7 @@ mod roles;
 mod secret;
 mod service_url;
 mod shop;
+mod shop_database;
 mod timers;
 mod webhooks;
 
@@ -47,6 +48,7 @@ pub(crate) use self::reminders::{ReminderSettings, reminder_times};
 pub(crate) use self::retention::RetentionSettings;
 pub(crate) use self::roles::{Role, RoleSettings, Tuning};
 pub(crate) use self::service_url::service_url;
-pub(crate) use self::shop::{ShopDatabaseSettings, ShopSettings};
+pub(crate) use self::shop::ShopSettings;
 pub(crate) use self::timers::{TimerKinds, TimerSettings, timer_kind};
 pub(crate) use self::webhooks::{WebhookSettings, topology};
+pub(crate) use shop_database::ShopDatabaseSettings;

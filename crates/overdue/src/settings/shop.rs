@@ -3,18 +3,17 @@ use std::sync::Arc;
 
 use clap::Args;
 use connector::Connector;
-use mysql::{MySqlUrl, ReadUrl};
 use remote::ShopServiceSettings;
 use secrecy::SecretString;
-use shop_file::ShopFile;
 use url::Url;
 
 use super::command_line::defaults;
 use super::duration::HumanDuration;
 use super::env::{self, ArgExt as _};
 use super::gateway_calls::call_timeout;
-use super::secret::{bare_url, value_or_file};
+use super::secret::value_or_file;
 use super::service_url::service_url;
+use super::shop_database::ShopDatabaseSettings;
 use crate::failure::Failure;
 
 /// Service or database of the shop that stores the orders. Without it, orders are in Overdue's database.
@@ -45,30 +44,6 @@ pub(crate) struct ShopSettings {
     shop_calls_in_flight_max: u16,
 }
 
-/// URL of the shop's database.
-#[derive(Debug, Clone, Args)]
-pub(crate) struct ShopDatabaseSettings {
-    #[arg(long, variable = env::OVERDUE_SHOP_DATABASE_URL, hide_env_values = true, value_name = "URL")]
-    shop_database_url: Option<SecretString>,
-    #[arg(long, variable = env::OVERDUE_SHOP_DATABASE_URL_FILE, value_name = "FILE")]
-    shop_database_url_file: Option<PathBuf>,
-}
-
-impl ShopDatabaseSettings {
-    /// Returns the settings for a database with this URL.
-    pub(crate) fn at(url: &str) -> Self {
-        Self { shop_database_url: Some(url.into()), shop_database_url_file: None }
-    }
-
-    /// Returns the URL, or `None` if neither flag nor variable sets it. The URL in the shop file applies then.
-    pub(crate) fn url(&self) -> Result<Option<MySqlUrl>, Failure> {
-        let variables = [env::OVERDUE_SHOP_DATABASE_URL, env::OVERDUE_SHOP_DATABASE_URL_FILE];
-        let url = value_or_file(&self.shop_database_url, &self.shop_database_url_file, variables)?.map(bare_url);
-        let parsed = url.map(|url| MySqlUrl::parse(&url)).transpose();
-        parsed.map_err(|mistake| Failure::settings(format!("{}: {mistake}", env::OVERDUE_SHOP_DATABASE_URL)))
-    }
-}
-
 impl ShopSettings {
     /// Returns the settings for orders that this file describes, in this database.
     pub(crate) fn described_by(file: PathBuf, database: ShopDatabaseSettings) -> Result<Self, Failure> {
@@ -88,12 +63,7 @@ impl ShopSettings {
                 "OVERDUE_SHOP_FILE and OVERDUE_SHOP_URL are both set: orders are either in a database or in a service";
             return Err(Failure::settings(both));
         }
-        // `read_again` reads the URL's file anew, so that a changed password takes effect without a restart.
-        let settings = self.database.clone();
-        let read_again: ReadUrl = Arc::new(move || settings.url().ok()?);
-        let file = ShopFile::read(file).map_err(Failure::settings)?;
-        let database = mysql::connector(file, self.database.url()?, Some(read_again));
-        database.map(Some).map_err(Failure::settings)
+        self.database.connector(file).map(Some)
     }
 
     /// Returns the settings of the shop's order service, or `None` if no such service is set.

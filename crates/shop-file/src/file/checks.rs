@@ -1,6 +1,7 @@
 //! Rules for the statements of a file. Each check returns a description of the mistake.
 
 use crate::statement::{ORDERS, Statement};
+use crate::syntax::Syntax;
 
 /// Checks an expression over the columns of the table of orders.
 pub(super) fn check_expression(expression: &Statement) -> Result<(), String> {
@@ -12,7 +13,7 @@ pub(super) fn check_expression(expression: &Statement) -> Result<(), String> {
 
 /// Checks a query for the rows of many orders.
 pub(super) fn check_query(query: &Statement) -> Result<(), String> {
-    if !matches!(query.verb().as_str(), "select" | "with") {
+    if !matches!(query.verb().as_str(), "select" | "with") || query.has_nested_change() {
         return Err("it must be a `select`".to_owned());
     }
     if let Some(other) = query.parameters().find(|name| *name != ORDERS) {
@@ -26,11 +27,12 @@ pub(super) fn check_query(query: &Statement) -> Result<(), String> {
     Ok(())
 }
 
-/// Checks a statement that changes rows. Only four verbs are allowed, because others, such as `alter` or `call`, could
+/// Checks a statement that changes rows. Few verbs are allowed, because others, such as `alter` or `call`, could
 /// end the transaction, so that half a close is committed.
 pub(super) fn check_change(change: &Statement) -> Result<(), String> {
     match change.verb().as_str() {
         "update" | "insert" | "delete" | "replace" => {}
+        "merge" | "with" if change.syntax == Syntax::Postgres => {}
         verb => return Err(format!("it must be an `update`, `insert` or `delete`, not `{verb}`")),
     }
     if change.parameters().any(|name| name == ORDERS) {

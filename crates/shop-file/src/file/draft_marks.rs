@@ -6,6 +6,7 @@ use super::document::{Document, StepTable};
 use super::parts::BadShopFile;
 use super::source::Source;
 use crate::statement::Statement;
+use crate::syntax::Syntax;
 
 /// Placeholder for a value that only the shop's owner knows.
 pub const BLANK: &str = "…";
@@ -35,7 +36,7 @@ pub(super) fn reject_blanks(source: &Source<'_>, document: &Document) -> Result<
     entries.extend(orders.trades.iter().map(|sql| ("orders.trades", sql)));
     entries.extend(close.step.iter().flat_map(|step| step_entries(step.get_ref())));
 
-    entries.retain(|(_, sql)| has_blank(sql.get_ref()));
+    entries.retain(|(_, sql)| has_blank(sql.get_ref(), source.syntax));
     entries.sort_by_key(|(_, sql)| sql.span().start);
     if entries.is_empty() {
         return Ok(());
@@ -54,8 +55,8 @@ fn step_entries(step: &StepTable) -> impl Iterator<Item = Entry<'_>> {
     rows.chain(required).chain(optional)
 }
 
-fn has_blank(sql: &str) -> bool {
-    sql.contains(BLANK) && Statement::parse(sql, 0).is_ok_and(|statement| statement.mentions(BLANK))
+fn has_blank(sql: &str, syntax: Syntax) -> bool {
+    sql.contains(BLANK) && Statement::parse(sql, 0, syntax).is_ok_and(|statement| statement.mentions(BLANK))
 }
 
 /// Returns the keys that are still marked as guesses.

@@ -23,7 +23,7 @@ pub use self::settlement::{PAYMENT_PARAMETERS, PaymentRecord, Settlement};
 use self::source::Source;
 use crate::catalog::TableName;
 use crate::statement::{ORDERS, Statement};
-use crate::syntax::quoted;
+use crate::syntax::Syntax;
 use crate::time_zone::TimeZone;
 
 /// Description of a shop's orders, read from its file.
@@ -33,6 +33,8 @@ pub struct ShopFile {
     pub name: String,
     /// URL of the database, if the file has one. `OVERDUE_SHOP_DATABASE_URL` takes precedence.
     pub url: Option<SecretString>,
+    /// Variant of SQL of all statements.
+    pub syntax: Syntax,
     /// Time zone in which the shop writes its times. `None` means that of the URL, or else of the server.
     pub time_zone: Option<TimeZone>,
     /// Line with the time zone.
@@ -54,16 +56,20 @@ pub struct ShopFile {
 }
 
 impl ShopFile {
-    /// Reads a file.
-    pub fn read(path: &Path) -> Result<Self, BadShopFile> {
+    /// Reads a file. `syntax` is that of a URL which replaces the one in the file.
+    pub fn read(path: &Path, syntax: Option<Syntax>) -> Result<Self, BadShopFile> {
         let name = path.display().to_string();
         let text = text::read(path).map_err(|error| BadShopFile(format!("cannot read {name}: {error}")))?;
-        Self::parse(&name, &text)
+        Self::parse_as(&name, &text, syntax)
     }
 
     /// Reads the text of a file. `name` is its path, for messages.
     pub fn parse(name: &str, text: &str) -> Result<Self, BadShopFile> {
-        let source = Source { name, text };
+        Self::parse_as(name, text, None)
+    }
+
+    fn parse_as(name: &str, text: &str, syntax: Option<Syntax>) -> Result<Self, BadShopFile> {
+        let source = Source { name, text, syntax: Syntax::MySql };
         if text.trim().is_empty() {
             let text = format!("{name} is empty: `overdue shop init` prints a file for your database");
             return Err(BadShopFile(text));
@@ -72,6 +78,9 @@ impl ShopFile {
             let start = error.span().map_or(0, |span| span.start);
             source.mistake(start, &error.message().replace('\n', " "))
         })?;
+
+        let syntax = syntax.or_else(|| Syntax::of_url(document.url.as_ref()?)).unwrap_or(source.syntax);
+        let source = Source { syntax, ..source };
         draft_marks::reject_blanks(&source, &document)?;
 
         let expression = |key: &str, value: &Spanned<String>| source.statement(key, value, check_expression);
@@ -90,7 +99,7 @@ impl ShopFile {
             TimeZone::parse(zone.get_ref()).map_err(mistake)
         });
         let orders = Orders {
-            table: expression("table", &with_quoted_name(orders.table))?,
+            table: expression("table", &with_quoted_name(orders.table, syntax))?,
             id: expression("id", &orders.id)?,
             waiting: expression("waiting", &orders.waiting)?,
             paid: expression("paid", &orders.paid)?,
@@ -107,10 +116,11 @@ impl ShopFile {
         // The locking query leaves out `waiting`, which may read other tables. With REPEATABLE READ, such a read would
         // take the transaction's snapshot before the lock is granted, and later queries would see outdated rows.
         let lock = format!("select {0}\n from {table}\n where {0}\n in (:{ORDERS}) order by {0}\n for update", id.text);
-        let lock = Statement::parse(&lock, id.line).map_err(|mistake| source.mistake(0, &mistake))?;
+        let lock = Statement::parse(&lock, id.line, syntax).map_err(|mistake| source.mistake(0, &mistake))?;
         Ok(Self {
             name: name.to_owned(),
             url: document.url.map(SecretString::from),
+            syntax,
             time_zone_line: document.time_zone.as_ref().map(|zone| source.line(zone.span().start)),
             time_zone: time_zone.transpose()?,
             own_timeout: document.own_timeout,
@@ -164,14 +174,14 @@ impl ShopFile {
     }
 }
 
-/// Puts the name of a table into backticks, because it may be a keyword such as `order`.
-fn with_quoted_name(table: Spanned<String>) -> Spanned<String> {
+/// Quotes the name of a table, because it may be a keyword such as `order`.
+fn with_quoted_name(table: Spanned<String>, syntax: Syntax) -> Spanned<String> {
     let is_word = |character: char| character.is_alphanumeric() || matches!(character, '_' | '$');
     let is_name = |part: &str| !part.is_empty() && part.chars().all(is_word);
     if !table.get_ref().split('.').all(is_name) {
         return table;
     }
-    let parts: Vec<String> = table.get_ref().split('.').map(quoted).collect();
+    let parts: Vec<String> = table.get_ref().split('.').map(|part| syntax.quoted(part)).collect();
     Spanned::new(table.span(), parts.join("."))
 }
 

@@ -68,7 +68,7 @@ impl Settlement {
     ) -> Result<Self, BadShopFile> {
         let (id, table, waiting) = (&orders.id.text, &orders.table.text, &orders.waiting.text);
         let parse = |text: String| {
-            let statement = Statement::parse(&text, assignments.line);
+            let statement = Statement::parse(&text, assignments.line, source.syntax);
             statement.map_err(|mistake| source.mistake(set.span().start, &mistake))
         };
         // Expressions may end with a comment, so a line end follows each.

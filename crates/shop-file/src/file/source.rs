@@ -4,12 +4,14 @@ use super::checks::{check_change, check_query};
 use super::document::StepTable;
 use super::parts::{BadShopFile, Change, Step};
 use crate::statement::Statement;
+use crate::syntax::Syntax;
 
 /// Path (`name`) and text of a shop file. Its methods parse the SQL of single keys, and put file and line into each
 /// error. Positions are byte offsets in `text`.
 pub(super) struct Source<'a> {
     pub(super) name: &'a str,
     pub(super) text: &'a str,
+    pub(super) syntax: Syntax,
 }
 
 impl Source<'_> {
@@ -29,7 +31,7 @@ impl Source<'_> {
         check: fn(&Statement) -> Result<(), String>,
     ) -> Result<Statement, BadShopFile> {
         let start = value.span().start;
-        let statement = Statement::parse(value.get_ref(), self.line(start));
+        let statement = Statement::parse(value.get_ref(), self.line(start), self.syntax);
         let checked = statement.and_then(|statement| check(&statement).map(|()| statement));
         checked.map_err(|mistake| self.mistake(start, &format!("`{key}`: {mistake}")))
     }

@@ -186,7 +186,7 @@ fn reject_indirect_effects(footprints: &[Footprint<'_>]) -> Result<(), Reason> {
         let reason = match definition.triggers {
             _ if definition.may_be_view => Reason::View,
             _ if may_cascade => Reason::Cascade,
-            Triggers::Present if *writes != Writes::Nothing => Reason::Trigger,
+            Triggers::Present | Triggers::Deferred if *writes != Writes::Nothing => Reason::Trigger,
             Triggers::Hidden if *writes != Writes::Nothing => Reason::HiddenTriggers,
             _ => continue,
         };

@@ -17,7 +17,7 @@ pub use self::outline::{Action, TableUse};
 pub(crate) use self::outline::{ColumnRef, Filter, Outline};
 pub use self::query::Query;
 use self::tokens::{Token, find_keyword, tokenize};
-use crate::syntax::{EXECUTABLE_COMMENTS, ROW_COUNT};
+use crate::syntax::{EXECUTABLE_COMMENTS, ROW_COUNT, Syntax};
 use crate::value::{Row, Value};
 
 /// Parameter for the IDs of all orders that are read together.
@@ -33,6 +33,7 @@ pub struct Statement {
     pub text: String,
     /// Line of the file on which it begins.
     pub line: usize,
+    pub(crate) syntax: Syntax,
     tokens: Vec<Token>,
     /// `None` for an expression, and for SQL that the parser does not understand.
     pub(crate) outline: Option<Outline>,
@@ -64,9 +65,9 @@ impl<'a> Parameters<'a> {
 
 impl Statement {
     /// Reads a statement. One semicolon at its end is removed.
-    pub fn parse(text: &str, line: usize) -> Result<Self, String> {
+    pub fn parse(text: &str, line: usize, syntax: Syntax) -> Result<Self, String> {
         let mut text = text.trim();
-        let mut tokens = tokenize(text)?;
+        let mut tokens = tokenize(text, syntax)?;
         if let Some(last) = tokens.pop_if(|last| last.kind == Kind::SemiColon) {
             text = text[..last.bytes.start].trim_end();
         }
@@ -77,13 +78,13 @@ impl Statement {
         if tokens.iter().any(|token| token.kind == Kind::SemiColon) {
             return Err("it has several statements: write each as a separate string".to_owned());
         }
-        if tokens.iter().any(|token| text[token.bytes.clone()].starts_with('?')) {
-            return Err("it has a parameter `?`: parameters have names, such as `:sku`".to_owned());
+        if let Some(parameter) = tokens.iter().find_map(Token::positional_parameter) {
+            return Err(format!("it has a parameter `{parameter}`: parameters have names, such as `:sku`"));
         }
 
         let has_hidden_sql = EXECUTABLE_COMMENTS.iter().any(|opening| text.contains(opening));
-        let outline = parser::outline(&tokens).filter(|_| !has_hidden_sql);
-        Ok(Self { text: text.to_owned(), line, tokens, outline })
+        let outline = parser::outline(&tokens, syntax).filter(|_| !has_hidden_sql);
+        Ok(Self { text: text.to_owned(), line, syntax, tokens, outline })
     }
 
     /// Returns the effect of the statement, or `None` if the parser does not understand it.
@@ -113,12 +114,21 @@ impl Statement {
     }
 
     /// Returns true if this name, given in lower case, occurs outside of strings and comments.
-    pub(crate) fn mentions(&self, name: &str) -> bool {
+    pub fn mentions(&self, name: &str) -> bool {
         self.names().any(|word| word.to_lowercase() == name)
     }
 
     pub(crate) fn uses_variables(&self) -> bool {
-        self.tokens.iter().any(|token| self.text[token.bytes.clone()].starts_with('@'))
+        self.syntax == Syntax::MySql && self.tokens.iter().any(|token| self.text[token.bytes.clone()].starts_with('@'))
+    }
+
+    /// Returns true if a `with` clause contains or precedes a change, which PostgreSQL allows in a query.
+    pub(crate) fn has_nested_change(&self) -> bool {
+        let starts_change = |pair: &[Token]| {
+            matches!(pair[0].kind, Kind::LParen | Kind::RParen)
+                && pair[1].is_among(&["insert", "update", "delete", "merge"])
+        };
+        self.syntax == Syntax::Postgres && self.tokens.windows(2).any(starts_change)
     }
 
     /// Returns true if no query may run between this statement and the previous one.
@@ -165,5 +175,7 @@ impl Statement {
     }
 }
 
+#[cfg(test)]
+mod postgres_tests;
 #[cfg(test)]
 mod tests;

@@ -14,8 +14,8 @@ pub(crate) struct Outline {
     pub(crate) tables: Vec<TableUse>,
     /// Columns that an `update` sets.
     pub(crate) assigned: Vec<ColumnRef>,
-    /// Aliases of the tables from which a multi-table `delete` removes rows.
-    pub(crate) deleted: Vec<String>,
+    /// Aliases of the changed tables, if the statement lists them apart from the tables that it joins.
+    pub(crate) targets: Vec<String>,
     /// SQL of the values of an `insert`, by row and column.
     pub(crate) inserted: Vec<HashMap<String, String>>,
     /// Comparisons with a parameter that every row of the outermost `where` must meet.
@@ -27,9 +27,9 @@ pub(crate) struct Outline {
     /// Plain columns of the outermost `group by`, if there is one.
     pub(crate) group_by: Option<Vec<ColumnRef>>,
     pub(crate) calls: Vec<(String, FunctionKind)>,
-    /// True if columns are read without being named, by `*` or a natural join.
+    /// True if columns are read without being named, by `*`, a whole row or a natural join.
     pub(crate) reads_all_columns: bool,
-    /// True if a limit, window or rollup makes a result row depend on other rows.
+    /// True if a limit, window, rollup or `distinct on` makes a result row depend on other rows.
     pub(crate) depends_on_row_set: bool,
     /// True for an `update` of one table, without modifiers, hints, `order by` or `limit`.
     pub(crate) is_plain_update: bool,
@@ -47,7 +47,7 @@ pub enum Action {
     Delete,
     /// `insert` that only adds rows.
     Insert,
-    /// `insert … on duplicate key update`.
+    /// `insert … on duplicate key update`, or `on conflict do update`.
     Upsert,
     /// `replace`.
     Replace,
@@ -103,8 +103,8 @@ impl Outline {
         let is_joined = self.tables.iter().filter(|table| table.is_outermost).count() > 1;
         let is_target = match self.action {
             Action::Select => false,
+            _ if is_joined && !self.targets.is_empty() => self.targets.contains(&table.alias.to_lowercase()),
             Action::Update if is_joined => self.assigned.iter().any(|column| table.may_have(column, catalog)),
-            Action::Delete if is_joined => self.deleted.contains(&table.alias.to_lowercase()),
             _ => true,
         };
 

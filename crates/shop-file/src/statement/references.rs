@@ -3,22 +3,32 @@
 use std::ops::ControlFlow;
 
 use sqlparser::ast::{
-    BinaryOperator, Expr, FunctionArguments, Ident, InTarget, ObjectName, Query, Select, SelectItem, Statement as Tree,
-    TableFactor, Value, Visit as _, Visitor,
+    BinaryOperator, Distinct, Expr, FunctionArguments, Ident, InTarget, ObjectName, Query, Select, SelectItem,
+    Statement as Tree, TableFactor, Value, Visit as _, Visitor,
 };
 use sqlparser::tokenizer::Location;
 
 use super::outline::{Action, ColumnRef, Filter, Outline, TableUse};
 use crate::catalog::TableName;
-use crate::syntax::FunctionKind;
+use crate::syntax::Syntax;
 
 /// Adds the references to the outline. Returns `None` for constructs that an outline cannot describe.
-pub(super) fn collect_references(tree: &Tree, outline: &mut Outline) -> Option<()> {
-    tree.visit(&mut Collector { outline, scopes: Vec::new() }).continue_value()
+pub(super) fn collect_references(tree: &Tree, outline: &mut Outline, syntax: Syntax) -> Option<()> {
+    let mut collector = Collector { outline, syntax, scopes: Vec::new(), bare_names: Vec::new() };
+    tree.visit(&mut collector).continue_value()?;
+
+    // In PostgreSQL, the name of a table stands for its whole row, as in `to_jsonb(stock)`.
+    let Collector { bare_names, .. } = collector;
+    let names_table = outline.tables.iter().any(|table| bare_names.contains(&table.alias));
+    outline.reads_all_columns |= syntax == Syntax::Postgres && names_table;
+    Some(())
 }
 
 struct Collector<'a> {
     outline: &'a mut Outline,
+    syntax: Syntax,
+    /// Unqualified names in expressions.
+    bare_names: Vec<String>,
     /// Common table expressions of each enclosing query.
     scopes: Vec<Vec<CommonTable>>,
 }
@@ -59,6 +69,7 @@ impl Visitor for Collector<'_> {
     fn pre_visit_select(&mut self, select: &Select) -> ControlFlow<()> {
         let is_wildcard = |item| matches!(item, &SelectItem::Wildcard(_) | &SelectItem::QualifiedWildcard(..));
         self.outline.reads_all_columns |= select.projection.iter().any(is_wildcard);
+        self.outline.depends_on_row_set |= matches!(select.distinct, Some(Distinct::On(_)));
         ControlFlow::Continue(())
     }
 
@@ -71,7 +82,11 @@ impl Visitor for Collector<'_> {
                 table.is_outermost = self.scopes.len() == usize::from(self.outline.action == Action::Select);
                 self.outline.tables.push(table);
             }
-            TableFactor::Derived { .. } | TableFactor::NestedJoin { .. } | TableFactor::JsonTable { .. } => {}
+            TableFactor::Table { name, .. } | TableFactor::Function { name, .. } => self.add_call(name, true),
+            TableFactor::Derived { .. }
+            | TableFactor::UNNEST { .. }
+            | TableFactor::NestedJoin { .. }
+            | TableFactor::JsonTable { .. } => {}
             _ => return ControlFlow::Break(()),
         }
         ControlFlow::Continue(())
@@ -83,11 +98,10 @@ impl Visitor for Collector<'_> {
         }
 
         match expr {
+            Expr::Identifier(name) => self.bare_names.push(name.value.clone()),
             Expr::Function(function) => {
-                let name = function.name.to_string().to_lowercase();
                 let is_empty = matches!(&function.args, FunctionArguments::List(list) if list.args.is_empty());
-                let kind = FunctionKind::of(&name, !is_empty);
-                self.outline.calls.push((name, kind));
+                self.add_call(&function.name, !is_empty);
                 self.outline.depends_on_row_set |= function.over.is_some();
             }
             Expr::BinaryOp { left, op: BinaryOperator::Eq, right } => {
@@ -105,6 +119,12 @@ impl Visitor for Collector<'_> {
 }
 
 impl Collector<'_> {
+    fn add_call(&mut self, name: &ObjectName, has_arguments: bool) {
+        let name = name.to_string().to_lowercase();
+        let kind = self.syntax.function_kind(&name, has_arguments);
+        self.outline.calls.push((name, kind));
+    }
+
     /// Returns true for `dual` and common table expressions.
     fn is_virtual(&self, name: &ObjectName) -> bool {
         let [name] = identifiers(name)[..] else { return false };

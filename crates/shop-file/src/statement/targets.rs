@@ -10,7 +10,7 @@ use super::query::Query;
 use super::tokens::{find_keyword, modifiers};
 use super::{Parameters, Statement};
 use crate::catalog::{Catalog, Column, Table, TableName};
-use crate::syntax::{FunctionKind, quoted};
+use crate::syntax::{FunctionKind, Syntax};
 
 impl Statement {
     /// Returns the tables that the statement names. There are none if the parser does not understand it.
@@ -48,10 +48,11 @@ impl Statement {
         let offset = |position: usize| self.tokens.get(position).map_or(self.text.len(), |token| token.bytes.start);
         let mut query = Query::new(&format!("select {columns} from "));
 
-        for clause in self.source_and_condition()? {
+        for (separator, clause) in self.sources_and_condition()? {
             if self.may_have_side_effects(clause.clone()) {
                 return None;
             }
+            query.text(separator);
             self.append(offset(clause.start)..offset(clause.end), parameters, &mut query).ok()?;
         }
         Some(query)
@@ -64,14 +65,16 @@ impl Statement {
         let mut conditions = Vec::new();
         for row in &outline.inserted {
             for index in table.indexes.iter().filter(|index| index.is_unique && !index.columns.is_empty()) {
-                let equals = |column: &String| Some(format!("{} = ({})", quoted(column), row.get(column)?));
+                let equals = |column: &String| Some(self.equals(table.column(column)?, row.get(column)?));
                 let key = index.columns.iter().map(equals).collect::<Option<Vec<_>>>();
                 conditions.extend(key.map(|key| key.join(" and ")));
             }
         }
 
-        let name = outline.tables.first()?.name.quoted();
-        let select = Self::parse(&format!("select 1 from {name} where {}", conditions.join(" or ")), self.line).ok()?;
+        let target = outline.tables.first()?;
+        let (name, alias) = (target.name.quoted(self.syntax), self.syntax.quoted(&target.alias));
+        let select = format!("select 1 from {name} as {alias} where {}", conditions.join(" or "));
+        let select = Self::parse(&select, self.line, self.syntax).ok()?;
         if conditions.is_empty() || select.mentions("default") || select.may_have_side_effects(0..select.tokens.len()) {
             return None;
         }
@@ -81,22 +84,46 @@ impl Statement {
         Some(query)
     }
 
-    /// Returns the token ranges of the table list, and of the clauses from `where` on.
-    fn source_and_condition(&self) -> Option<[Range<usize>; 2]> {
-        let tokens = &self.tokens;
-        let condition = find_keyword(tokens, &["where", "order", "limit"]).unwrap_or(tokens.len());
-        let end = find_keyword(tokens, &["returning"]).unwrap_or(tokens.len()).max(condition);
+    /// Returns the condition that a column has an inserted value. PostgreSQL converts more types in an `insert` than in
+    /// a comparison.
+    fn equals(&self, column: &Column, value: &str) -> String {
+        let name = self.syntax.quoted(&column.name);
+        match self.syntax {
+            Syntax::MySql => format!("{name} = ({value})"),
+            Syntax::Postgres => format!("{name} = cast({value} as {})", column.type_name),
+        }
+    }
 
-        let source = match self.action()? {
-            Action::Update => modifiers(tokens).end..find_keyword(tokens, &["set"])?,
-            Action::Delete => {
-                // After a `join`, `using` introduces columns instead of the table list.
-                let using = find_keyword(tokens, &["using", "join"]).filter(|at| tokens[*at].is_among(&["using"]));
-                using.or(find_keyword(tokens, &["from"]))? + 1..condition
-            }
+    /// Returns true if a `returning` clause may be appended, to read the rows that the statement adds.
+    pub fn can_return_new_rows(&self) -> bool {
+        self.syntax == Syntax::Postgres && self.action() == Some(Action::Insert) && !self.mentions("returning")
+    }
+
+    /// Returns the token ranges of the table lists and of the clauses from `where` on, each with the separator that
+    /// precedes it in a query.
+    fn sources_and_condition(&self) -> Option<Vec<(&'static str, Range<usize>)>> {
+        let tokens = &self.tokens;
+        let condition = find_keyword(tokens, &["where", "order", "limit", "returning"]).unwrap_or(tokens.len());
+        let end = find_keyword(tokens, &["returning"]).unwrap_or(tokens.len());
+        let from = find_keyword(tokens, &["from"]);
+        // After a `join`, `using` introduces columns instead of a table list.
+        let using = find_keyword(tokens, &["using", "join"]).filter(|at| tokens[*at].is_among(&["using"]));
+
+        let (first, second) = match (self.action()?, self.syntax) {
+            (Action::Update, _) => (modifiers(tokens).end..find_keyword(tokens, &["set"])?, from),
+            (Action::Delete, Syntax::MySql) => (using.or(from)? + 1..condition, None),
+            (Action::Delete, Syntax::Postgres) => (from? + 1..using.unwrap_or(condition), using),
             _ => return None,
         };
-        (source.start < source.end && source.end <= condition).then_some([source, condition..end])
+
+        let mut clauses = vec![("", first)];
+        clauses.extend(second.map(|keyword| (", ", keyword + 1..condition)));
+        if clauses.iter().any(|(_, source)| source.is_empty() || source.end > condition) {
+            return None;
+        }
+
+        clauses.push(("", condition..end));
+        Some(clauses)
     }
 
     /// Returns true if these tokens assign a variable or call an unknown function.
@@ -104,7 +131,7 @@ impl Statement {
         let Some(outline) = &self.outline else { return true };
         let is_unknown = |name: &str| {
             let mut unknown = outline.calls.iter().filter(|(_, kind)| *kind == FunctionKind::Unknown);
-            unknown.any(|(call, _)| call.trim_end_matches('`').ends_with(&name.to_lowercase()))
+            unknown.any(|(call, _)| call.trim_end_matches(['`', '"']).ends_with(&name.to_lowercase()))
         };
 
         self.tokens[range].windows(2).any(|pair| match pair[1].kind {

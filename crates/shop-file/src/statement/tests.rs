@@ -2,7 +2,7 @@ use super::*;
 use crate::catalog::Catalog;
 
 fn parse(text: &str) -> Statement {
-    Statement::parse(text, 1).unwrap()
+    Statement::parse(text, 1, Syntax::MySql).unwrap()
 }
 
 #[test]
@@ -32,7 +32,7 @@ fn only_one_complete_statement_is_accepted() {
     assert_eq!(parse(" select ';?'; -- one").text, "select ';?'");
 
     for text in ["", ";", "select 1; drop table t", "select ?", "select 'a", "(1", "1)", "select /* a", "select `a"] {
-        assert!(Statement::parse(text, 1).is_err(), "{text}");
+        assert!(Statement::parse(text, 1, Syntax::MySql).is_err(), "{text}");
     }
 }
 

@@ -2,9 +2,9 @@
 
 use std::ops::Range;
 
-use sqlparser::tokenizer::{Location, Span, Token as Kind, TokenWithSpan, Tokenizer};
+use sqlparser::tokenizer::{Location, Span, Token as Kind, TokenWithSpan, Tokenizer, Word};
 
-use crate::syntax::{GRAMMAR, MODIFIERS};
+use crate::syntax::{MODIFIERS, Syntax};
 
 /// Token of a statement. Comments and whitespace have none.
 #[derive(Debug, Clone)]
@@ -34,13 +34,19 @@ impl Token {
         let Kind::Placeholder(name) = &self.kind else { return None };
         name.strip_prefix(':')
     }
+
+    /// Returns a parameter without a name, such as `?` or `$1`.
+    pub(super) fn positional_parameter(&self) -> Option<&str> {
+        let Kind::Placeholder(text) = &self.kind else { return None };
+        self.parameter().is_none().then_some(text)
+    }
 }
 
 /// Splits a statement into tokens. A parameter such as `:sku` becomes one placeholder.
-pub(super) fn tokenize(text: &str) -> Result<Vec<Token>, String> {
+pub(super) fn tokenize(text: &str, syntax: Syntax) -> Result<Vec<Token>, String> {
     // Executable comments stay comments here, because they depend on the server's version.
     let masked = text.replace("/*!", "/* ");
-    let spans = Tokenizer::new(&GRAMMAR, &masked).with_unescape(false).tokenize_with_location();
+    let spans = Tokenizer::new(syntax.grammar(), &masked).with_unescape(false).tokenize_with_location();
     let spans = spans.map_err(|error| format!("check its quotes and comments: {}", error.message))?;
 
     let offsets = character_offsets(text);
@@ -54,13 +60,15 @@ pub(super) fn tokenize(text: &str) -> Result<Vec<Token>, String> {
             Kind::Whitespace(_) => continue,
             Kind::LParen => depth += 1,
             Kind::RParen => depth = depth.checked_sub(1).ok_or("a closing parenthesis has no opening one")?,
-            Kind::Word(word) if word.quote_style.is_some() => word.value = word.value.replace("``", "`"),
-            Kind::Word(_) => {
-                if let Some(colon) = tokens.pop_if(|last| last.kind == Kind::Colon && last.bytes.end == bytes.start) {
-                    bytes.start = colon.bytes.start;
-                    kind = Kind::Placeholder(text[bytes.clone()].to_owned());
-                }
+            Kind::Word(Word { value, quote_style: Some(quote), .. }) => {
+                *value = value.replace(&format!("{quote}{quote}"), &quote.to_string());
             }
+            Kind::Word(_) if starts_parameter(&tokens, bytes.start, syntax) => {
+                tokens.pop();
+                bytes.start -= 1;
+                kind = Kind::Placeholder(text[bytes.clone()].to_owned());
+            }
+            Kind::Word(word) if syntax == Syntax::Postgres => word.value.make_ascii_lowercase(),
             _ => {}
         }
         tokens.push(Token { kind, span, bytes, depth });
@@ -70,6 +78,17 @@ pub(super) fn tokenize(text: &str) -> Result<Vec<Token>, String> {
         return Err("a parenthesis is not closed".to_owned());
     }
     Ok(tokens)
+}
+
+/// Returns true if the tokens end with the colon of a parameter whose name starts at this byte. In PostgreSQL, a colon
+/// directly after an operand separates the bounds of a slice, as in `tags[1:n]`.
+fn starts_parameter(tokens: &[Token], name_start: usize, syntax: Syntax) -> bool {
+    let Some((colon, before)) = tokens.split_last() else { return false };
+    let follows_operand = before.last().is_some_and(|last| {
+        last.bytes.end == colon.bytes.start && matches!(last.kind, Kind::Word(_) | Kind::Number(..) | Kind::RParen)
+    });
+
+    colon.kind == Kind::Colon && colon.bytes.end == name_start && !(syntax == Syntax::Postgres && follows_operand)
 }
 
 /// Returns the byte offset of each character by line and column, and that of the end of each line.
@@ -84,10 +103,12 @@ fn character_offsets(text: &str) -> Vec<Vec<usize>> {
     lines
 }
 
-/// Returns the position of the first of these keywords outside of parentheses. In `t.order`, the word is a column.
+/// Returns the position of the first of these keywords outside of parentheses. The words in `t.order` and
+/// `is distinct from` start no clause.
 pub(super) fn find_keyword(tokens: &[Token], keywords: &[&str]) -> Option<usize> {
-    let is_qualified = |position: usize| position > 0 && tokens[position - 1].kind == Kind::Period;
-    (0..tokens.len()).find(|&at| tokens[at].depth == 0 && tokens[at].is_among(keywords) && !is_qualified(at))
+    let is_in_expression =
+        |at: usize| at > 0 && (tokens[at - 1].kind == Kind::Period || tokens[at - 1].is_among(&["distinct"]));
+    (0..tokens.len()).find(|&at| tokens[at].depth == 0 && tokens[at].is_among(keywords) && !is_in_expression(at))
 }
 
 /// Returns the positions of the modifiers that follow the verb, such as `ignore`.

@@ -37,7 +37,7 @@ impl Check<'_> {
         let problem = format!("the user {} cannot see triggers, so nothing is batched", account.user);
         let advice = format!(
             "this only slows closes down; this privilege shows triggers, and also allows changing them:{}",
-            grants.statements(self.connection.dialect(), &account)
+            grants.statements(self.connection).await?
         );
         self.report.note(None, problem, advice);
         Ok(())

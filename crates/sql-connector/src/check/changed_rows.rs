@@ -1,7 +1,7 @@
 //! Compares the rows that a trial has touched with their state before it.
 
 use connector::{ColumnChange, RowChange, RowChangeKind};
-use shop_file::{Catalog, Query, Row, Table, TableName, Value, quoted};
+use shop_file::{Catalog, Query, Row, Table, TableName, Value};
 
 use crate::driver::{Connection, Dialect, Fetch as _, SqlError};
 
@@ -23,7 +23,8 @@ struct TouchedRow {
 /// Returns the select list for a comparison: all columns in readable form, then the key.
 pub(super) fn select_list(dialect: &dyn Dialect, table: &Table, alias: &str) -> String {
     let readable = table.columns.iter().map(|column| dialect.readable(alias, column));
-    let key = table.primary_key().iter().map(|column| format!("{}.{}", quoted(alias), quoted(column)));
+    let quoted = |name: &str| dialect.syntax().quoted(name);
+    let key = table.primary_key().iter().map(|column| format!("{}.{}", quoted(alias), quoted(table.spelling(column))));
 
     readable.chain(key).collect::<Vec<_>>().join(", ")
 }
@@ -66,11 +67,13 @@ impl ChangedRows {
 
 impl TouchedRow {
     fn select(&self, dialect: &dyn Dialect, table: &Table) -> Query {
-        let columns = select_list(dialect, table, "t");
-        let mut query = Query::new(&format!("select {columns} from {} as t where true", self.table.quoted()));
+        let (columns, syntax) = (select_list(dialect, table, "t"), dialect.syntax());
+        let mut query = Query::new(&format!("select {columns} from {} as t where true", self.table.quoted(syntax)));
 
         for (column, value) in table.primary_key().iter().zip(&self.key) {
-            query.text(&format!(" and {} = ", quoted(column))).values(std::slice::from_ref(value));
+            query
+                .text(&format!(" and {} = ", syntax.quoted(table.spelling(column))))
+                .values(std::slice::from_ref(value));
         }
         query
     }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use shop_file::{Action, Catalog, Statement, TableName};
 
-use crate::driver::{Account, Dialect};
+use crate::driver::{Connection, SqlError};
 
 /// Privileges by table, which `overdue shop check` prints as `grant` statements.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -38,14 +38,18 @@ impl Grants {
     }
 
     /// Returns the `grant` statements, each on a new, indented line.
-    pub(super) fn statements(&self, dialect: &dyn Dialect, account: &Account) -> String {
-        let mut statements = String::new();
+    pub(super) async fn statements(&self, connection: &mut Connection) -> Result<String, SqlError> {
+        let mut text = String::new();
+
         for (table, privileges) in &self.0 {
-            let privileges = privileges.iter().copied().collect::<Vec<_>>().join(", ");
-            statements.push_str("\n     ");
-            statements.push_str(&dialect.grant(&privileges, table, account));
+            let privileges: Vec<_> = privileges.iter().copied().collect();
+            for statement in connection.grants(&privileges, table).await? {
+                if !text.contains(&statement) {
+                    text += &format!("\n     {statement}");
+                }
+            }
         }
-        statements
+        Ok(text)
     }
 }
 
@@ -57,7 +61,10 @@ mod tests {
     fn a_locking_query_needs_update_whatever_its_options() {
         for (end, needs_update) in [("", false), ("for update", true), ("for update skip locked", true)] {
             let mut grants = Grants::default();
-            grants.add(&Statement::parse(&format!("select 1 from skus {end}"), 1).unwrap(), &Catalog::new());
+            grants.add(
+                &Statement::parse(&format!("select 1 from skus {end}"), 1, shop_file::Syntax::MySql).unwrap(),
+                &Catalog::new(),
+            );
 
             assert_eq!(grants.0.values().any(|privileges| privileges.contains("update")), needs_update, "{end}");
         }

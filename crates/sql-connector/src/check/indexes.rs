@@ -2,14 +2,15 @@
 //! whole table.
 
 use order::OrderId;
-use shop_file::{Statement, TableUse, Value};
+use shop_file::{Orders, Query, Statement, TableUse, Value};
 
 use super::examination::Check;
-use crate::driver::{FullRead, SqlError};
-use crate::orders::Columns;
+use crate::driver::{Fetch as _, FullRead, SqlError};
+use crate::orders::{Columns, Schema};
+use crate::search::is_created_indexed;
 
 impl Check<'_> {
-    /// Reports the queries that read whole tables. For the query that locks orders, that is a fault, because it would
+    /// Reports the queries that read whole tables. For the query that locks orders, that is a fault, because it may
     /// lock all of them. The others get a note: they work, but each batch of due orders waits for them.
     pub(super) async fn examine_queries(&mut self, columns: Columns, id: &OrderId) -> Result<(), SqlError> {
         let ids: Vec<Value> = columns.id(id).into_iter().collect();
@@ -17,7 +18,8 @@ impl Check<'_> {
             && let Some(read) = self.connection.full_reads(&query).await?.first()
             && table_of(read, &self.file.lock).is_some()
         {
-            let problem = format!("each close would read and lock all of {}", describe(read, &self.file.lock));
+            let effect = if self.connection.dialect().locks_scanned_rows() { "read and lock" } else { "read" };
+            let problem = format!("each close would {effect} all of {}", describe(read, &self.file.lock));
             let advice = "use an indexed column for `id`, such as the primary key";
             self.report.fault(Some(self.file.orders.id.line), problem, advice);
         }
@@ -25,14 +27,37 @@ impl Check<'_> {
         for statement in self.file.orders.trades.iter().chain(steps) {
             let Ok(query) = statement.for_orders(&ids) else { continue };
             for read in self.connection.full_reads(&query).await? {
-                let problem = format!("the query reads all of {}", describe(&read, statement));
-                let advice = match self.missing_index(&read, statement) {
-                    Some(index) => format!("it works, but an index makes closes much faster:\n     {index}"),
-                    None => "it works, but closes are much faster if its condition can use an index".to_owned(),
-                };
-                self.report.note(Some(statement.line), problem, advice);
+                self.note_full_read(&read, statement);
             }
         }
+        Ok(())
+    }
+
+    pub(super) fn note_full_read(&mut self, read: &FullRead, statement: &Statement) {
+        let problem = format!("the query reads all of {}", describe(read, statement));
+        let advice = match self.missing_index(read, statement) {
+            Some(index) => format!("it works, but an index makes closes much faster:\n     {index}"),
+            None => "it works, but closes are much faster if its condition can use an index".to_owned(),
+        };
+        self.report.note(Some(statement.line), problem, advice);
+    }
+
+    /// Notes a missing index on `created`, if some of the newest rows lack that time and so may become orders later.
+    pub(super) async fn examine_carts(&mut self, columns: Columns) -> Result<(), SqlError> {
+        let Orders { id, table, created, .. } = &self.file.orders;
+        let newest = format!("select ({}\n) from {}\n order by {}\n desc limit 200", created.text, table.text, id.text);
+        let has_carts = Query::new(&newest).rows(self.connection).await?.iter().any(|row| *row.at(0) == Value::Null);
+        if !has_carts || is_created_indexed(self.connection, Schema { file: self.file, columns }).await? {
+            return Ok(());
+        }
+
+        let index = self.file.orders_table().and_then(|name| {
+            let column = self.catalog.get(name)?.column(&created.names().last()?.to_lowercase())?;
+            Some(format!(":\n     {}", self.connection.dialect().create_index(name, column)))
+        });
+        let problem = "no index serves `created`, so carts that become orders are found late";
+        let advice = format!("use a plain column with an index{}", index.unwrap_or_default());
+        self.report.note(Some(created.line), problem, advice);
         Ok(())
     }
 

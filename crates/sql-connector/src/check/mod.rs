@@ -69,6 +69,7 @@ impl Check<'_> {
         if let Some((id, _)) = shown.first() {
             self.examine_queries(columns, id).await?;
         }
+        self.examine_carts(columns).await?;
         self.describe_batching().await?;
 
         for (id, order) in &shown {
@@ -107,6 +108,10 @@ impl Check<'_> {
         self.report.server = server.version;
         if server.is_read_only {
             self.report.fault(None, "the server is read-only, as a replica is", "name the primary server in the URL");
+        }
+        if let Some(path) = server.search_path {
+            let advice = "if the shop uses another one, add it to the URL: search_path=SCHEMA,public";
+            self.report.note(None, format!("statements and triggers run with the search path {path}"), advice);
         }
 
         self.examine_statements().await?;

@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashMap};
 
 use finding::Finding;
 use order::{OrderId, OrderStatus};
-use shop_file::{Orders, Query, quoted};
+use shop_file::{Orders, Query};
 use time::Duration;
 
 use super::examination::Check;
@@ -86,7 +86,9 @@ impl Check<'_> {
         let ids = columns.padded_ids(statuses.keys().copied());
         let (Some(column), false) = (self.file.state_column(), ids.is_empty()) else { return Ok(HashMap::new()) };
         let Orders { id, table, .. } = &self.file.orders;
-        let (id, table, state) = (&id.text, &table.text, quoted(column));
+        let definition = self.file.orders_table().and_then(|name| self.catalog.get(name));
+        let column = definition.map_or(column, |table| table.spelling(column));
+        let (id, table, state) = (&id.text, &table.text, self.file.syntax.quoted(column));
         let mut query = Query::new(&format!("select {id}\n, {state} from {table}\n where {id}\n in ("));
         let mut found: HashMap<OrderStatus, BTreeSet<String>> = HashMap::new();
         for row in query.values(&ids).text(")").rows(self.connection).await? {
@@ -137,7 +139,7 @@ impl Check<'_> {
                     format!("write the time zone of the shop above `[orders]`, probably time_zone = \"{zone}\"")
                 }
                 Some(zone) => format!("`time_zone` is wrong: write that of the shop, probably \"{zone}\""),
-                None => "correct `created`, for example by `create_time - interval 8 hour`".to_owned(),
+                None => "correct `created`, for example by `create_time - interval '8' hour`".to_owned(),
             };
             self.report.fault(line, format!("the newest order was created {} in the future", hours(-age)), advice);
         } else if age > Duration::minutes(10) {

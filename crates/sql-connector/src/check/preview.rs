@@ -4,12 +4,12 @@ use std::collections::HashSet;
 
 use async_trait::async_trait;
 use connector::{ErrorKind, RowChangeKind};
-use shop_file::{Action, Catalog, Parameters, Query, Statement, Table, TableUse, Value, quoted};
+use shop_file::{Action, Catalog, Parameters, Query, Statement, Table, TableUse, Value};
 
 use super::changed_rows::{ChangedRows, select_list};
 use super::coverage::Coverage;
 use super::indexes::{describe, table_of};
-use crate::driver::{Cause, Connection, Dialect, Executed, Fetch as _, SqlError};
+use crate::driver::{Cause, Connection, Dialect, Executed, Fetch as _, FullRead, SqlError};
 use crate::settle::Observer;
 
 /// Observations of one trial.
@@ -17,18 +17,32 @@ pub(crate) struct Preview<'a> {
     catalog: &'a Catalog,
     pub(super) rows: ChangedRows,
     pub(crate) coverage: Coverage,
-    /// Statements that are known to use an index.
+    /// Changes that read a whole table without locking it.
+    pub(super) full_reads: Vec<(FullRead, Statement)>,
+    /// Statements whose plan has been accepted.
     approved: HashSet<String>,
 }
 
 impl<'a> Preview<'a> {
     pub(crate) fn new(catalog: &'a Catalog) -> Self {
-        Self { catalog, rows: ChangedRows::default(), coverage: Coverage::default(), approved: HashSet::new() }
+        Self {
+            catalog,
+            rows: ChangedRows::default(),
+            coverage: Coverage::default(),
+            full_reads: Vec::new(),
+            approved: HashSet::new(),
+        }
     }
 
     /// Returns the definition of a table whose rows can be identified by a key.
     fn keyed(&self, target: &TableUse) -> Option<&'a Table> {
         self.catalog.get(&target.name).filter(|table| !table.primary_key().is_empty())
+    }
+
+    /// Returns the table of an `insert` that can return its new rows itself.
+    fn returning_target<'s>(&self, statement: &'s Statement) -> Option<(&'s TableUse, &'a Table)> {
+        let target = statement.tables().first().filter(|_| statement.can_return_new_rows())?;
+        Some((target, self.keyed(target)?))
     }
 
     /// Returns a query for the rows that a statement matches, or whose keys it inserts.
@@ -46,17 +60,19 @@ impl<'a> Preview<'a> {
             // The condition would have another value in a separate query.
             _ if statement.depends_on_previous() => None,
             Action::Update | Action::Delete => statement.select_matched(&columns, parameters),
+            _ if statement.can_return_new_rows() => None,
             _ => statement.select_inserted(&columns, table, parameters),
         }
     }
 
     /// Returns a query for the rows of a plain `insert` whose keys the server has generated.
-    fn select_generated(&self, dialect: &dyn Dialect, target: &TableUse, executed: Executed) -> Option<Query> {
+    fn select_generated(&self, dialect: &dyn Dialect, target: &TableUse, executed: &Executed) -> Option<Query> {
         let table = self.keyed(target)?;
-        let key = quoted(&table.columns.iter().find(|column| column.is_auto_increment)?.name);
+        let key = dialect.syntax().quoted(&table.columns.iter().find(|column| column.is_auto_increment)?.name);
         let columns = select_list(dialect, table, &target.alias);
 
-        let mut query = Query::new(&format!("select {columns} from {} where {key} >= ", target.name.quoted()));
+        let name = target.name.quoted(dialect.syntax());
+        let mut query = Query::new(&format!("select {columns} from {name} where {key} >= "));
         query.values(&[Value::Unsigned(executed.first_id?)]);
         query.text(&format!(" order by {key} limit {}", executed.matched));
         Some(query)
@@ -85,19 +101,26 @@ impl Observer for Preview<'_> {
         self.coverage.add(statement);
     }
 
-    /// Rejects a change that reads a whole table, because it would lock all of its rows in the live shop.
+    /// Rejects a change that reads a whole table, if it would lock all of its rows in the live shop.
     async fn approve(
         &mut self,
         connection: &mut Connection,
         statement: &Statement,
-        query: &Query,
+        query: &mut Query,
     ) -> Result<(), SqlError> {
+        if let Some((target, table)) = self.returning_target(statement) {
+            query.text(&format!("returning {}", select_list(connection.dialect(), table, &target.alias)));
+        }
         if !self.approved.insert(statement.text.clone()) {
             return Ok(());
         }
 
         let mut reads = connection.full_reads(query).await?;
         reads.retain(|read| statement.action().is_none() || table_of(read, statement).is_some());
+        if !connection.dialect().locks_scanned_rows() {
+            self.full_reads.extend(reads.into_iter().map(|read| (read, statement.clone())));
+            return Ok(());
+        }
         let Some(read) = reads.first() else { return Ok(()) };
 
         let text = format!("the statement would read and lock all of {}, so it was not run", describe(read, statement));
@@ -129,6 +152,11 @@ impl Observer for Preview<'_> {
         }
         self.found_rows(statement);
 
+        if let Some((target, table)) = self.returning_target(statement) {
+            self.rows.add(&target.name, table, executed.returned, RowChangeKind::Added);
+            return Ok(());
+        }
+
         for target in statement.changed_tables(self.catalog) {
             let affected = self.select_affected(connection.dialect(), statement, target, parameters);
             let is_shown = match statement.action() {
@@ -140,7 +168,7 @@ impl Observer for Preview<'_> {
             }
 
             if statement.action() == Some(Action::Insert) {
-                let generated = self.select_generated(connection.dialect(), target, executed);
+                let generated = self.select_generated(connection.dialect(), target, &executed);
                 if !self.read(connection, target, generated, RowChangeKind::Added).await? {
                     self.rows.summarize(&target.name, RowChangeKind::Added, executed.matched.to_string());
                 }

@@ -1,10 +1,13 @@
 //! Examination of the statements of a file before any of them runs: columns, tables and rights.
 
-use shop_file::{PAYMENT_PARAMETERS, Parameters, PaymentRecord, Row, Settlement, Statement, Value};
+use shop_file::{ORDER_ID, PAYMENT_PARAMETERS, Parameters, PaymentRecord, Row, Settlement, Statement, Value};
+use time::OffsetDateTime;
 
 use super::examination::Check;
 use super::grants::Grants;
 use crate::driver::{Cause, SqlError};
+use crate::orders::Columns;
+use crate::settle::local_time;
 
 impl Check<'_> {
     /// Prepares each statement, so that the server reports columns and tables that do not exist, and missing rights.
@@ -12,7 +15,8 @@ impl Check<'_> {
         let (file, orders) = (self.file, &self.file.orders);
         // If the table of orders is wrong, all other statements would repeat that fault, so the examination ends here.
         // A missing right does not end it, so that all missing rights are collected.
-        let table_query = Statement::parse(&format!("select 1 from {}", orders.table.text), orders.table.line);
+        let table_query =
+            Statement::parse(&format!("select 1 from {}", orders.table.text), orders.table.line, file.syntax);
         if let Ok(table_query) = table_query
             && self.prepare("table", &table_query).await?.is_none()
             && self.missing == Grants::default()
@@ -31,7 +35,7 @@ impl Check<'_> {
         let optional = orders.paid_with.iter().map(|expression| ("paid_with", expression));
         for (key, expression) in expressions.into_iter().chain(optional) {
             let text = format!("select ({}\n) from {}", expression.text, orders.table.text);
-            if let Ok(statement) = Statement::parse(&text, expression.line) {
+            if let Ok(statement) = Statement::parse(&text, expression.line, file.syntax) {
                 self.prepare(key, &statement).await?;
             }
         }
@@ -40,21 +44,48 @@ impl Check<'_> {
             let columns = self.prepare("trades", trades).await?;
             self.require(trades, &columns, &["order_id", "gateway", "trade_no"]);
         }
-        self.examine_settlement(&file.close, &[]).await?;
+
+        let order = self.sample_order().await;
+        self.examine_settlement(&file.close, &order, &Row(Vec::new())).await?;
         if let PaymentRecord::Statements(payment) = &file.payment {
-            self.examine_settlement(payment, &PAYMENT_PARAMETERS).await?;
+            let parameters = self.sample_payment(&order).await?;
+            self.examine_settlement(payment, &order, &parameters).await?;
         }
         if self.missing != Grants::default() {
             let account = self.connection.account().await?;
-            let advice = format!("grant them: {}", self.missing.statements(self.connection.dialect(), &account));
+            let advice = format!("grant them: {}", self.missing.statements(self.connection).await?);
             self.report.fault(None, format!("the user {} lacks rights", account.user), advice);
         }
         Ok(())
     }
 
+    /// Returns the parameter of a step without `rows`. A mistake in the ID is reported elsewhere.
+    async fn sample_order(&mut self) -> Row {
+        let is_numeric = Columns::read(self.connection, self.file).await.is_ok_and(Columns::has_numeric_ids);
+        Row(vec![(ORDER_ID.to_owned(), if is_numeric { Value::Int(1) } else { Value::Null })])
+    }
+
+    /// Returns parameters that have the types of a payment's.
+    async fn sample_payment(&mut self, order: &Row) -> Result<Row, SqlError> {
+        let now = local_time(OffsetDateTime::now_utc(), self.connection).await?;
+        let sample = |name| match name {
+            ORDER_ID => order.at(0).clone(),
+            "paid_at" => now.clone(),
+            "amount_minor" => Value::Int(1),
+            _ => Value::Null,
+        };
+
+        Ok(Row(PAYMENT_PARAMETERS.map(|name| (name.to_owned(), sample(name))).to_vec()))
+    }
+
     /// Examines the statements that close orders, or record payments with these parameters.
-    async fn examine_settlement(&mut self, settlement: &Settlement, parameters: &[&str]) -> Result<(), SqlError> {
-        self.prepare("set", &settlement.set.statement).await?;
+    async fn examine_settlement(
+        &mut self,
+        settlement: &Settlement,
+        order: &Row,
+        parameters: &Row,
+    ) -> Result<(), SqlError> {
+        self.prepare_with("set", &settlement.set.statement, Some(parameters)).await?;
         for step in &settlement.steps {
             if let Some(late) = step.changes.iter().find(|change| step.is_reordered && !change.must_match) {
                 let problem = "`may_change` is written before `must_change`, but runs after it";
@@ -68,16 +99,15 @@ impl Check<'_> {
                     self.require(rows, &columns, &["order_id"]);
                     columns
                 }
-                None => Some(vec!["order_id".to_owned()]),
+                None => Some(order.clone()),
             };
+            let samples = columns.map(|columns| Row([columns.0, parameters.0.clone()].concat()));
+
             for change in &step.changes {
                 let key = change.key();
-                self.prepare(key, &change.statement).await?;
-                let is_missing = |name: &&str| {
-                    let name = name.to_lowercase();
-                    !parameters.contains(&name.as_str())
-                        && columns.as_ref().is_some_and(|columns| !columns.contains(&name))
-                };
+                self.prepare_with(key, &change.statement, samples.as_ref()).await?;
+                let is_missing =
+                    |name: &&str| samples.as_ref().is_some_and(|row| row.get(&name.to_lowercase()).is_none());
                 if let Some(name) = change.statement.parameters().find(is_missing) {
                     let problem = format!("`{key}` uses `:{name}`, but `rows` returns no column of that name");
                     let advice = format!("add it to `rows`: select … as {name}");
@@ -88,13 +118,27 @@ impl Check<'_> {
         Ok(())
     }
 
-    /// Prepares a statement, and returns the names of its columns. If the server refuses it, this notes the missing
+    /// Prepares a statement, and returns its columns with nulls. If the server refuses it, this notes the missing
     /// rights or reports a fault, and returns `None`. `key` is the statement's key in the shop file, for the message.
-    async fn prepare(&mut self, key: &str, statement: &Statement) -> Result<Option<Vec<String>>, SqlError> {
-        let nulls = Row(statement.parameters().map(|name| (name.to_lowercase(), Value::Null)).collect());
-        let query = statement.query(Parameters { orders: &[Value::Null], row: Some(&nulls) });
+    async fn prepare(&mut self, key: &str, statement: &Statement) -> Result<Option<Row>, SqlError> {
+        self.prepare_with(key, statement, Some(&Row(Vec::new()))).await
+    }
+
+    /// Does the same with parameters of the types in `samples`, which is `None` if they are unknown.
+    async fn prepare_with(
+        &mut self,
+        key: &str,
+        statement: &Statement,
+        samples: Option<&Row>,
+    ) -> Result<Option<Row>, SqlError> {
+        let mut values = samples.cloned().unwrap_or(Row(Vec::new()));
+        values.0.extend(statement.parameters().map(|name| (name.to_lowercase(), Value::Null)));
+
+        let query = statement.query(Parameters { orders: &[Value::Null], row: Some(&values) });
         let error = match self.connection.describe(&query.map_err(SqlError::missing_parameter)?).await {
-            Ok(columns) => return Ok(Some(columns.into_iter().map(|column| column.name).collect())),
+            Ok(columns) => {
+                return Ok(Some(Row(columns.into_iter().map(|column| (column.name, column.null)).collect())));
+            }
             Err(error) => error,
         };
 
@@ -105,6 +149,18 @@ impl Check<'_> {
                 return Ok(None);
             }
             Cause::TablePrivilege | Cause::OtherPrivilege | Cause::DatabaseAccess => "grant this privilege",
+            // The types are known once `rows` works. Until then, the statement's privileges cannot be tested either.
+            Cause::AmbiguousType if samples.is_none() => {
+                if self.missing != Grants::default() {
+                    self.missing.add(statement, &self.catalog);
+                }
+                return Ok(None);
+            }
+            Cause::RowSecurity => {
+                let user = self.file.syntax.quoted(&self.connection.account().await?.user);
+                self.report.fault(None, error, format!("alter role {user} bypassrls;"));
+                return Ok(None);
+            }
             _ => "correct the statement",
         };
         self.report.fault(Some(statement.line), format!("`{key}`: {error}"), advice);
@@ -113,9 +169,9 @@ impl Check<'_> {
 
     /// Reports each of `names` that is missing among the `columns` of a query. `columns` is `None` if the server has
     /// refused the query, which is reported already.
-    fn require(&mut self, query: &Statement, columns: &Option<Vec<String>>, names: &[&str]) {
+    fn require(&mut self, query: &Statement, columns: &Option<Row>, names: &[&str]) {
         let Some(columns) = columns else { return };
-        for name in names.iter().filter(|name| !columns.iter().any(|column| column == *name)) {
+        for name in names.iter().filter(|name| columns.get(name).is_none()) {
             let advice = format!("add such a column: select … as {name}");
             self.report.fault(Some(query.line), format!("the query returns no column {name}"), advice);
         }

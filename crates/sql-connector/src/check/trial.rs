@@ -138,9 +138,12 @@ impl Check<'_> {
             Job { schema: Schema { file, columns }, settlement, plan: &plan, catalog, payment, locking, held_rows };
         lock_orders(self.connection, file, &columns.padded_ids(&groups.concat())).await?;
         run(self.connection, job, groups, observer).await?;
+        self.connection.run_deferred().await?;
 
-        self.coverage.merge(preview.coverage);
-        preview.rows.compare(self.connection, catalog).await
+        let Preview { rows, coverage, full_reads, .. } = preview;
+        self.coverage.merge(coverage);
+        full_reads.iter().for_each(|(read, statement)| self.note_full_read(read, statement));
+        rows.compare(self.connection, &self.catalog).await
     }
 
     fn report_incomplete_rollback(&mut self, ids: &[OrderId]) {
@@ -164,6 +167,9 @@ pub(crate) fn advice(error: &SqlError) -> &'static str {
         }
         (_, Cause::NoMatch) => "correct it; or, if that can be right, as for unlimited stock, use `may_change`",
         (_, Cause::FullRead) => "return the primary keys of these rows in `rows`, and change the rows by primary key",
+        (_, Cause::TablePrivilege | Cause::OtherPrivilege) => {
+            "grant this privilege, which a trigger or default may need"
+        }
         _ => "correct the statement",
     }
 }

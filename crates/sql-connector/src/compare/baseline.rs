@@ -168,7 +168,7 @@ impl Scan {
 
         let buckets = (table.rows / BUCKET_ROWS).clamp(BUCKETS_MIN, BUCKETS_MAX);
         let bucket = format!("{} % {buckets}", connection.dialect().hash(&identity));
-        Ok(Self { table: table.name.quoted(), definition, bucket })
+        Ok(Self { table: table.name.quoted(connection.dialect().syntax()), definition, bucket })
     }
 
     async fn checksums(&self, connection: &mut Connection) -> Result<Checksums, SqlError> {

@@ -12,6 +12,7 @@ use super::prediction::Prediction;
 use super::scope::Scope;
 use super::values::Period;
 use super::wait::Ending;
+use crate::driver::Dialect;
 
 /// Everything that a comparison has read.
 pub(super) struct Observation {
@@ -26,11 +27,11 @@ pub(super) struct Observation {
 
 impl Observation {
     /// Fills in diff, evidence and result.
-    pub(super) fn conclude(&self, file: &ShopFile, comparison: &mut CloseComparison) {
+    pub(super) fn conclude(&self, file: &ShopFile, dialect: &dyn Dialect, comparison: &mut CloseComparison) {
         let mut pairs = pairs(&self.prediction.changes, &self.by_shop, self.period);
         pairs.retain(|pair| !self.unread.contains_key(pair.name));
 
-        let mut matcher = Matcher::new(&pairs, self.period, &file.ignored);
+        let mut matcher = Matcher::new(&pairs, self.period, dialect, &file.ignored);
         pairs.retain(|pair| matcher.add(pair));
 
         let mut evidence = self.judge(file, &pairs);

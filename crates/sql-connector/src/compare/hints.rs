@@ -2,10 +2,11 @@
 //! nor under which conditions the shop makes the change.
 
 use connector::RowChangeKind;
-use shop_file::{Table, TableName, quoted};
+use shop_file::{Table, TableName};
 
 use super::delta::{RowDelta, identity_columns};
 use super::values::Period;
+use crate::driver::Dialect;
 
 /// Parts of the names of numeric columns that hold codes instead of quantities.
 const CODE_WORDS: [&str; 9] = ["status", "state", "type", "is", "id", "deleted", "flag", "time", "at"];
@@ -17,15 +18,17 @@ pub(super) fn hint(
     row: &RowDelta,
     columns: &[usize],
     period: Period,
+    dialect: &dyn Dialect,
 ) -> Option<String> {
     if columns.is_empty() {
         return None;
     }
 
-    let name = name.quoted();
-    let column_name = |column: usize| quoted(&table.columns[column].name);
+    let name = name.quoted(dialect.syntax());
+    let literal = |value| literal(value, dialect);
+    let column_name = |column: usize| dialect.syntax().quoted(&table.columns[column].name);
     let value = |column: usize| match row.new_value(column) {
-        Some(time) if period.is_recent_time(time) => current_time_like(time).to_owned(),
+        Some(time) if period.is_recent_time(time) => current_time_like(time, dialect),
         value => literal(value),
     };
 
@@ -64,18 +67,18 @@ fn increment(table: &Table, row: &RowDelta, column: usize, period: Period) -> Op
     Some(format!("{} {:.decimals$}", if difference < 0.0 { '-' } else { '+' }, difference.abs()))
 }
 
-fn current_time_like(time: &str) -> &'static str {
+fn current_time_like(time: &str, dialect: &dyn Dialect) -> String {
     match time.len() {
-        10 => "unix_timestamp()",
-        13 => "unix_timestamp() * 1000",
-        _ => "now()",
+        10 => dialect.unix_time().to_owned(),
+        13 => format!("{} * 1000", dialect.unix_time()),
+        _ => "now()".to_owned(),
     }
 }
 
-fn literal(value: Option<&str>) -> String {
+fn literal(value: Option<&str>, dialect: &dyn Dialect) -> String {
     match value {
         None => "null".to_owned(),
         Some(text) if text.parse::<i32>().is_ok_and(|number| number.to_string() == text) => text.to_owned(),
-        Some(text) => format!("'{}'", text.replace('\\', "\\\\").replace('\'', "''")),
+        Some(text) => dialect.string(text),
     }
 }

@@ -9,6 +9,7 @@ use super::delta::{Changes, RowDelta};
 use super::hints::hint;
 use super::scope::is_ignored;
 use super::values::Period;
+use crate::driver::Dialect;
 
 /// One row, as each side has changed it. At least one side has.
 pub(super) struct Pair<'a> {
@@ -64,6 +65,7 @@ pub(super) struct Matcher<'a> {
     /// Columns into which both sides have written generated tokens, which cannot be compared.
     pub(super) random_columns: BTreeSet<String>,
     period: Period,
+    dialect: &'a dyn Dialect,
     ignored: &'a [String],
     /// IDs that the server has given the same new row for file and shop, with its table.
     generated_ids: Vec<(&'a TableName, (&'a str, &'a str))>,
@@ -72,7 +74,7 @@ pub(super) struct Matcher<'a> {
 }
 
 impl<'a> Matcher<'a> {
-    pub(super) fn new(pairs: &[Pair<'a>], period: Period, ignored: &'a [String]) -> Self {
+    pub(super) fn new(pairs: &[Pair<'a>], period: Period, dialect: &'a dyn Dialect, ignored: &'a [String]) -> Self {
         let generated = |pair: &Pair<'a>| {
             let column = pair.table.columns.iter().position(|column| column.is_auto_increment)?;
             Some((pair.name, pair.by_file?.new_value(column).zip(pair.by_shop?.new_value(column))?))
@@ -83,6 +85,7 @@ impl<'a> Matcher<'a> {
             diff: CloseDiff::default(),
             random_columns: BTreeSet::new(),
             period,
+            dialect,
             ignored,
             generated_ids: pairs.iter().filter_map(generated).collect(),
             known_values: old_rows.flatten().flatten().map(String::as_str).collect(),
@@ -119,7 +122,14 @@ impl<'a> Matcher<'a> {
 
         // If both sides insert the row, no statement is missing.
         if let Some(row) = pair.by_shop.filter(|row| pair.by_file.is_none() || row.kind() == RowChangeKind::Changed) {
-            self.diff.hints.extend(hint(pair.name, pair.table, row, &changed(row, &different), self.period));
+            self.diff.hints.extend(hint(
+                pair.name,
+                pair.table,
+                row,
+                &changed(row, &different),
+                self.period,
+                self.dialect,
+            ));
         }
         !different.is_empty()
     }

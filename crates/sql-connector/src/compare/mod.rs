@@ -4,6 +4,7 @@
 //! then waits for the shop (`wait`). Both closes are read as differences to the baseline, so changes by triggers and in
 //! unmentioned tables count. `matching` pairs the changes, and `conclusion` judges them.
 
+mod activity;
 mod baseline;
 mod conclusion;
 mod delta;
@@ -35,7 +36,7 @@ pub(crate) async fn compare(database: &Database, request: CompareRequest<'_>) ->
     let mut comparison = CloseComparison::default();
 
     match observe(database, &mut connection, request, &mut comparison.orders).await {
-        Ok(observation) => observation.conclude(&database.file, &mut comparison),
+        Ok(observation) => observation.conclude(&database.file, connection.dialect(), &mut comparison),
         Err(Stop::NotVerified(finding)) => comparison.evidence.not_verified.push(finding),
         Err(Stop::Failed(findings)) => {
             comparison.result = Agreement::Different;

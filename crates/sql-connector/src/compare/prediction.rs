@@ -75,6 +75,8 @@ async fn close(
     for group in groups.chunks(1) {
         run(connection, job, group, Some(&mut preview)).await.map_err(stop)?;
     }
+
+    connection.run_deferred().await.map_err(stop)?;
     Ok(preview.coverage)
 }
 

@@ -12,9 +12,8 @@ use crate::driver::{Connection, SqlError, TableStatus};
 /// Tables of a comparison, with their status at its start.
 pub(super) struct Scope {
     pub(super) tables: BTreeMap<TableName, TableStatus>,
-    /// Name of the session's database, whose tables have unqualified names here.
-    home: String,
-    databases: BTreeSet<Option<String>>,
+    /// Databases or schemas that the file changes, other than the session's own.
+    qualifiers: Vec<String>,
     ignored: Vec<String>,
 }
 
@@ -32,21 +31,18 @@ impl Scope {
             }
         }
 
-        let mut scope = Self { tables: BTreeMap::new(), home, databases, ignored: file.ignored.clone() };
+        let qualifiers = databases.into_iter().flatten().collect();
+        let mut scope = Self { tables: BTreeMap::new(), qualifiers, ignored: file.ignored.clone() };
         scope.tables = scope.current(connection).await?.into_iter().map(|table| (table.name.clone(), table)).collect();
         Ok(scope)
     }
 
     /// Returns the table that the file calls by this name. Some servers ignore the case of names.
     pub(super) fn find(&self, name: &TableName) -> Option<&TableStatus> {
-        let full = |name: &TableName| name.within(&self.home).to_string().to_lowercase();
-        self.tables.get(name).or_else(|| self.tables.values().find(|table| full(&table.name) == full(name)))
-    }
+        let is_same = |other: &TableName| other.to_string().to_lowercase() == name.to_string().to_lowercase();
+        let has_name = |table: &&TableStatus| is_same(&table.name) || is_same(&table.name.within(&table.qualifier));
 
-    /// Returns the tables whose time of the last change has moved since the start.
-    pub(super) async fn touched(&self, connection: &mut Connection) -> Result<Vec<TableName>, SqlError> {
-        let tables = self.current(connection).await?.into_iter();
-        Ok(tables.filter(|table| self.has_moved(table)).map(|table| table.name).collect())
+        self.tables.get(name).or_else(|| self.tables.values().find(has_name))
     }
 
     /// Returns the tables that the shop may have changed since `start`, and those of the `predicted` changes.
@@ -67,16 +63,14 @@ impl Scope {
         Ok(tables)
     }
 
-    fn has_moved(&self, table: &TableStatus) -> bool {
+    /// Returns true if the time of the last change has moved since the start.
+    pub(super) fn has_moved(&self, table: &TableStatus) -> bool {
         self.tables.get(&table.name).is_none_or(|before| before.changed_at != table.changed_at)
     }
 
-    async fn current(&self, connection: &mut Connection) -> Result<Vec<TableStatus>, SqlError> {
-        let mut tables = Vec::new();
-        for database in &self.databases {
-            tables.extend(connection.list_tables(database.as_deref()).await?);
-        }
-
+    /// Reads the status of the tables again.
+    pub(super) async fn current(&self, connection: &mut Connection) -> Result<Vec<TableStatus>, SqlError> {
+        let mut tables = connection.list_tables(&self.qualifiers).await?;
         tables.retain(|table| !is_ignored(&self.ignored, &table.name.to_string()));
         Ok(tables)
     }

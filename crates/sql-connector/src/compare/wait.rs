@@ -1,6 +1,6 @@
 //! Waits until the shop has ended the orders, without holding locks.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use connector::CompareRequest;
@@ -8,6 +8,7 @@ use finding::Finding;
 use order::{OrderId, OrderStatus};
 use shop_file::TableName;
 
+use super::activity::Activity;
 use super::baseline::Baseline;
 use super::scope::Scope;
 use super::stop::Stop;
@@ -33,14 +34,14 @@ pub(super) async fn until_ended(
 ) -> Result<Ending, Stop> {
     let started = Instant::now();
     let mut ending = Ending { busy_tables: BTreeSet::new(), delay: None };
-    let mut touched_at: BTreeMap<TableName, Instant> = BTreeMap::new();
+    let mut activity = Activity::new(scope);
 
     loop {
         let read_at = Instant::now();
         let snapshot = read(connection, schema, request.ids).await?;
         let remaining = still_waiting(&snapshot, request.ids)?;
         if remaining.len() == request.ids.len() {
-            let early = touched_at.iter().filter(|(_, at)| read_at - **at >= request.grace);
+            let early = activity.touched_at.iter().filter(|(_, at)| read_at - **at >= request.grace);
             ending.busy_tables.extend(early.map(|(table, _)| table.clone()));
         } else if ending.delay.is_none() {
             let ended = request.ids.iter().filter(|id| !remaining.contains(id));
@@ -55,10 +56,7 @@ pub(super) async fn until_ended(
             return Err(timed_out(&remaining));
         }
 
-        for table in scope.touched(connection).await? {
-            touched_at.entry(table).or_insert_with(Instant::now);
-        }
-
+        activity.update(connection, baseline).await?;
         (request.on_wait)(&remaining, started.elapsed());
         pause(connection, baseline).await?;
     }

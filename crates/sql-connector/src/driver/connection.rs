@@ -4,7 +4,7 @@ use std::ops::{Deref, DerefMut};
 
 use async_trait::async_trait;
 use finding::Finding;
-use shop_file::{Query, Row, Table, TableName};
+use shop_file::{Query, Row, ShopFile, Table, TableName};
 
 use super::dialect::Dialect;
 use super::error::SqlError;
@@ -16,8 +16,8 @@ pub trait Driver: Send + Sync + 'static {
     /// Returns host, port and database, for messages.
     fn address(&self) -> &str;
 
-    /// Returns the name of the database.
-    fn database(&self) -> &str;
+    /// Returns the full name of the file's table of orders, by which a deployment recognizes its shop.
+    fn qualified_table(&self, file: &ShopFile) -> String;
 
     /// Returns a weakness of the connections so far, such as missing encryption.
     fn warning(&self) -> Option<&Finding>;
@@ -26,7 +26,8 @@ pub trait Driver: Send + Sync + 'static {
     async fn connect(&self) -> Result<Connection, SqlError>;
 }
 
-/// Open session. Dropping it rolls back its transaction.
+/// Open session. Dropping it rolls back its transaction. After an error, a transaction may allow only a rollback,
+/// unless it is a snapshot.
 #[async_trait]
 pub trait Session: Send + Sync {
     /// Returns the dialect of the server.
@@ -54,13 +55,16 @@ pub trait Session: Send + Sync {
     /// Releases the table locks of a snapshot that has only read, so that it blocks no migration. The snapshot remains.
     async fn release_tables(&mut self) -> Result<(), SqlError>;
 
+    /// Runs the constraints and triggers that are deferred to the commit, for a transaction that will be rolled back.
+    async fn run_deferred(&mut self) -> Result<(), SqlError>;
+
     /// Commits. The error is [uncertain](SqlError::uncertain) unless the server has rolled back.
     async fn commit(&mut self) -> Result<(), SqlError>;
 
     /// Rolls back.
     async fn rollback(&mut self) -> Result<Rollback, SqlError>;
 
-    /// Waits briefly for an advisory lock that the closes of all processes share.
+    /// Lets the next transaction wait briefly for an advisory lock that the closes of all processes share.
     async fn lock_closes(&mut self) -> Result<(), SqlError>;
 
     /// Releases that lock.
@@ -75,11 +79,14 @@ pub trait Session: Send + Sync {
     /// Reads the definition of a table.
     async fn table(&mut self, name: &TableName) -> Result<Table, SqlError>;
 
-    /// Lists the visible tables of a database, without views. `None` means the session's database.
-    async fn list_tables(&mut self, database: Option<&str>) -> Result<Vec<TableStatus>, SqlError>;
+    /// Lists the shop's tables, without views: those of the session's database, and those with these qualifiers.
+    async fn list_tables(&mut self, qualifiers: &[String]) -> Result<Vec<TableStatus>, SqlError>;
 
     /// Returns the statement that lets the user read all tables of a database, unless the user already may.
     async fn missing_read_grant(&mut self, database: Option<&str>) -> Result<Option<String>, SqlError>;
+
+    /// Returns the statements that let the user use a table with these privileges.
+    async fn grants(&mut self, privileges: &[&str], table: &TableName) -> Result<Vec<String>, SqlError>;
 
     /// Reports visible reasons why a change of this table could not be rolled back.
     async fn transaction_problems(&mut self, name: &TableName) -> Result<Vec<Finding>, SqlError>;

@@ -1,12 +1,28 @@
 //! SQL that differs between databases.
 
-use shop_file::{Column, Query, TableName, TableUse};
+use shop_file::{Column, Query, Syntax, TableName, TableUse};
 use time::OffsetDateTime;
 
-use super::types::{Account, ColumnKind};
+use super::types::ColumnKind;
 
 /// Writer of non-standard SQL.
 pub trait Dialect: Sync {
+    /// Returns the variant of SQL.
+    fn syntax(&self) -> Syntax;
+
+    /// Returns true if a change locks all rows that it reads, not only those that it matches.
+    fn locks_scanned_rows(&self) -> bool;
+
+    /// Returns a query for the columns of the shop's tables: qualifier if one is needed, table, column, type, whether it
+    /// is in the primary key, and comment.
+    fn select_columns(&self) -> String;
+
+    /// Returns an expression with the seconds since 1970.
+    fn unix_time(&self) -> &'static str;
+
+    /// Returns a string literal that people can read.
+    fn string(&self, text: &str) -> String;
+
     /// Returns a query for the current time in UTC.
     fn select_now(&self) -> &'static str;
 
@@ -39,7 +55,4 @@ pub trait Dialect: Sync {
 
     /// Returns the statement that indexes a column.
     fn create_index(&self, table: &TableName, column: &Column) -> String;
-
-    /// Returns the statement that grants these comma-separated privileges.
-    fn grant(&self, privileges: &str, table: &TableName, account: &Account) -> String;
 }

@@ -34,6 +34,10 @@ pub enum Cause {
     TablePrivilege,
     /// The user lacks another privilege, such as one on a function.
     OtherPrivilege,
+    /// Row-level security would hide rows from the user.
+    RowSecurity,
+    /// The server cannot reconcile or infer the types in an expression.
+    AmbiguousType,
     /// The statement exceeded its time limit.
     Timeout,
     /// Any other error of the server.

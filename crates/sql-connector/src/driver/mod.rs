@@ -11,7 +11,7 @@ pub use self::connection::{Connection, Driver, Fetch, Session};
 pub use self::dialect::Dialect;
 pub(crate) use self::error::HeldRow;
 pub use self::error::{Cause, SqlError};
-pub use self::pool::Pool;
+pub(crate) use self::pool::Pool;
 pub use self::types::{
     Account, ColumnKind, Executed, FullRead, LockWait, NoWait, ResultColumn, Rollback, ServerInfo, TableStatus,
 };

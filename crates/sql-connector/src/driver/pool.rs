@@ -13,7 +13,7 @@ use super::error::SqlError;
 
 /// Pool of connections. It connects when it is first used. Clones share the connections.
 #[derive(Clone)]
-pub struct Pool {
+pub(crate) struct Pool {
     pool: managed::Pool<DriverManager>,
     /// True while a task waits to close idle connections.
     has_closer: Arc<AtomicBool>,
@@ -38,7 +38,7 @@ const IDLE_MAX: Duration = Duration::from_secs(15);
 
 impl Pool {
     /// Returns an empty pool.
-    pub fn new(driver: Box<dyn Driver>) -> Self {
+    pub(crate) fn new(driver: Box<dyn Driver>) -> Self {
         let pool = managed::Pool::builder(DriverManager(driver))
             .max_size(CONNECTIONS_MAX)
             .runtime(Runtime::Tokio1)
@@ -54,7 +54,10 @@ impl Pool {
 
     /// Runs `work` with a connection of the pool. The connection returns to the pool only if `work` succeeds. Otherwise
     /// it is closed, which rolls back any open transaction.
-    pub async fn call<T>(&self, work: impl AsyncFnOnce(&mut Connection) -> Result<T, SqlError>) -> Result<T, SqlError> {
+    pub(crate) async fn call<T>(
+        &self,
+        work: impl AsyncFnOnce(&mut Connection) -> Result<T, SqlError>,
+    ) -> Result<T, SqlError> {
         let connection = self.pool.get().await.map_err(|error| match error {
             PoolError::Backend(error) => error,
             error => SqlError::new(ErrorKind::Unreachable, error.to_string()),

@@ -1,6 +1,6 @@
 //! Arguments and results of a session's methods.
 
-use shop_file::TableName;
+use shop_file::{Row, TableName, Value};
 
 /// Behaviour of a statement that meets a locked row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -23,12 +23,14 @@ pub enum NoWait {
 }
 
 /// Result of a change.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub struct Executed {
     /// Number of matched rows, even if their values stayed the same.
     pub matched: u64,
     /// First ID that the server has generated.
     pub first_id: Option<u64>,
+    /// Rows of a `returning` clause.
+    pub returned: Vec<Row>,
 }
 
 /// Result of a rollback.
@@ -49,6 +51,8 @@ pub struct ResultColumn {
     pub type_name: String,
     /// Class of the type.
     pub kind: ColumnKind,
+    /// Null of this type, with which a statement that uses the column can be described.
+    pub null: Value,
 }
 
 /// Class of a column's type.
@@ -58,6 +62,8 @@ pub enum ColumnKind {
     Integer,
     /// Character string.
     Text,
+    /// UUID.
+    Uuid,
     /// Date or time without a zone.
     LocalTime,
     /// Point in time, which the server converts to the session's zone.
@@ -82,6 +88,8 @@ pub struct ServerInfo {
     pub version: String,
     /// True if the server rejects changes, as a replica does.
     pub is_read_only: bool,
+    /// Schemas in which statements and triggers find unqualified names, if the server has such a setting.
+    pub search_path: Option<String>,
 }
 
 /// User and database of a session.
@@ -89,19 +97,23 @@ pub struct ServerInfo {
 pub struct Account {
     /// User whose privileges apply.
     pub user: String,
-    /// Database of unqualified table names.
+    /// Database or first schema of unqualified table names.
     pub database: String,
 }
 
 /// Size and last change of a table, from the server's statistics.
 #[derive(Debug, Clone)]
 pub struct TableStatus {
-    /// Name of the table.
+    /// Name of the table, qualified only if the session needs that.
     pub name: TableName,
+    /// Database or schema of the table.
+    pub qualifier: String,
     /// Estimated number of rows.
     pub rows: u64,
     /// True if a snapshot hides later changes of this table.
     pub has_snapshots: bool,
     /// Unix time of the last committed change: 0 if there was none, and `None` if the server does not track it.
     pub changed_at: Option<i64>,
+    /// Counter of written rows, for a server without that time. It lags, and includes changes that were rolled back.
+    pub writes: Option<i64>,
 }

@@ -13,7 +13,7 @@ pub(super) fn minor_units(value: &Value) -> Option<i64> {
 
     let amount = value.number().filter(|amount| (0.0..1e15).contains(&amount.round()))?;
     let is_whole = (amount - amount.round()).abs() < 0.001;
-    let is_inexact = matches!(value, Value::Float(_) | Value::Single(_)) && is_rounding_error(amount);
+    let is_inexact = matches!(value.untyped(), Value::Float(_) | Value::Single(_)) && is_rounding_error(amount);
 
     #[expect(clippy::cast_possible_truncation, reason = "the range is checked above")]
     (is_whole || is_inexact).then(|| amount.round() as i64)

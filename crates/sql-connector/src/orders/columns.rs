@@ -5,6 +5,7 @@ use connector::ErrorKind;
 use order::OrderId;
 use shop_file::{Query, ShopFile, Statement, Value};
 use time::OffsetDateTime;
+use uuid::Uuid;
 
 use crate::driver::{ColumnKind, Connection, Dialect, SqlError};
 
@@ -18,7 +19,7 @@ pub(crate) struct Schema<'a> {
 /// Types of the columns by which orders are found and deadlines are computed.
 #[derive(Clone, Copy)]
 pub(crate) struct Columns {
-    pub(crate) has_numeric_ids: bool,
+    id: ColumnKind,
     created: ColumnKind,
     dialect: &'static dyn Dialect,
 }
@@ -31,15 +32,15 @@ impl Columns {
             connection.describe(&Query::new(&sql)).await.map_err(|error| error.at(file, orders.table.line))?;
         let (id, created) = (&columns[0], &columns[1]);
 
-        if !matches!(id.kind, ColumnKind::Integer | ColumnKind::Text) {
-            let text = format!("the ID has the type {}, but must be an integer or a text", id.type_name);
+        if !matches!(id.kind, ColumnKind::Integer | ColumnKind::Text | ColumnKind::Uuid) {
+            let text = format!("the ID has the type {}, but must be an integer, a text or a UUID", id.type_name);
             return Err(SqlError::new(ErrorKind::Misconfigured, text).at(file, orders.id.line));
         }
-        Ok(Self {
-            has_numeric_ids: id.kind == ColumnKind::Integer,
-            created: created.kind,
-            dialect: connection.dialect(),
-        })
+        Ok(Self { id: id.kind, created: created.kind, dialect: connection.dialect() })
+    }
+
+    pub(crate) fn has_numeric_ids(self) -> bool {
+        self.id == ColumnKind::Integer
     }
 
     /// Returns the SQL for the time of creation, as [`Value::instant`] reads it.
@@ -87,7 +88,10 @@ impl Columns {
 
     /// Does the same for a value of the column that need not be a valid order ID.
     pub(crate) fn parse_id(self, id: &str) -> Option<Value> {
-        if !self.has_numeric_ids {
+        if self.id == ColumnKind::Uuid && !Uuid::try_parse(id).is_ok_and(|uuid| uuid.to_string() == id) {
+            return None;
+        }
+        if !self.has_numeric_ids() {
             return Some(Value::Text(id.to_owned()));
         }
         let number = match id.parse() {

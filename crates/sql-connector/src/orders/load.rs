@@ -94,9 +94,11 @@ pub(crate) async fn newest_ids(
     orders_max: usize,
 ) -> Result<Vec<OrderId>, SqlError> {
     let (id, table) = (&file.orders.id.text, &file.orders.table.text);
-    let age = if columns.has_numeric_ids { id } else { &file.orders.created.text };
+    let age = if columns.has_numeric_ids() { id } else { &file.orders.created.text };
 
-    let sql = format!("select {id}\n from {table}\n where ({condition}\n) order by {age}\n desc limit {orders_max}");
+    // Carts may have no time yet, and PostgreSQL sorts nulls as the highest values.
+    let condition = format!("({condition}\n) and ({age}\n) is not null");
+    let sql = format!("select {id}\n from {table}\n where {condition} order by {age}\n desc limit {orders_max}");
     Ok(Query::new(&sql).rows(connection).await?.iter().filter_map(Row::order_id).collect())
 }
 

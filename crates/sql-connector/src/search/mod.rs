@@ -1,6 +1,7 @@
 //! Finding orders that wait for their payment. The tables of most shops have no index for that, so new orders are found
 //! by their ID or time, and the others by reading the table in parts.
 
+mod carts;
 mod clock;
 mod id_gaps;
 mod new_orders;
@@ -11,6 +12,7 @@ use connector::{ErrorKind, FoundOrder, OrderTerms};
 use order::OrderStatus;
 use shop_file::{Query, Row, ShopFile};
 
+pub(crate) use self::carts::is_created_indexed;
 pub(crate) use self::clock::zone_for_lag;
 pub(crate) use self::new_orders::NewOrders;
 use crate::driver::SqlError;

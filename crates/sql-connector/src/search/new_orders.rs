@@ -9,6 +9,7 @@ use shop_file::{Query, Row, ShopFile, Value};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
+use super::carts::Carts;
 use super::id_gaps::{GAPS_MAX, IdGaps};
 use super::{IDS_MAX, Select, found, is_fault_of_row, select_ids};
 use crate::database::Database;
@@ -19,6 +20,7 @@ use crate::orders::{Columns, now, padded, select_orders};
 #[derive(Debug, Clone)]
 pub(crate) struct NewOrders {
     cursor: Cursor,
+    carts: Carts,
     /// Number of polls so far.
     polls: u32,
     /// True if the last poll by ID has reached `ORDERS_MAX`.
@@ -76,7 +78,7 @@ impl Database {
     /// Begins a search for new orders, at the position of an earlier search if there is one.
     pub(crate) async fn new_orders(&self, position: Option<&str>) -> Result<NewOrders, SqlError> {
         self.read_orders(async |connection, schema| {
-            let cursor = if schema.columns.has_numeric_ids && self.has_ascending_ids(connection).await? {
+            let cursor = if schema.columns.has_numeric_ids() && self.has_ascending_ids(connection).await? {
                 let highest = highest_id(connection, &self.file).await?;
                 let last =
                     position.and_then(|position| position.parse().ok()).map_or(highest, |last: u64| last.min(highest));
@@ -86,7 +88,7 @@ impl Database {
                 let last = position.and_then(|position| OffsetDateTime::parse(position, &Rfc3339).ok());
                 Cursor::Times { last: last.unwrap_or(now).clamp(now - INTERRUPTION_MAX, now) }
             };
-            Ok(NewOrders { cursor, polls: 0, is_full: false })
+            Ok(NewOrders { cursor, carts: Carts::default(), polls: 0, is_full: false })
         })
         .await
     }
@@ -106,14 +108,16 @@ impl Database {
             let select_where = select(schema);
             let rows = match &mut next.cursor {
                 Cursor::Ids { last, skipped } => {
-                    self.rows_by_id(connection, &select_where, (last, skipped), is_thorough).await
+                    let mut rows = self.rows_by_id(connection, &select_where, (last, skipped), is_thorough).await?;
+                    next.is_full = rows.len() >= ORDERS_MAX;
+                    next.carts.add_to(&mut rows, connection, schema, select_where, is_thorough).await?;
+                    rows
                 }
-                Cursor::Times { last } => self.rows_by_time(connection, schema.columns, select_where, last).await,
+                Cursor::Times { last } => self.rows_by_time(connection, schema.columns, select_where, last).await?,
             };
-            Ok((rows?, now(connection).await?))
+            Ok((rows, now(connection).await?))
         });
         let (rows, now) = rows.await?;
-        next.is_full = next.has_ids() && rows.len() >= ORDERS_MAX;
         *search = next;
         let mut orders = FoundOrders { now, waiting: Vec::new(), ended: Vec::new() };
         for row in &rows {
@@ -202,7 +206,7 @@ async fn highest_id(connection: &mut Connection, file: &ShopFile) -> Result<u64,
 }
 
 fn row_id(row: &Row) -> Option<u64> {
-    match row.at(0) {
+    match row.at(0).untyped() {
         Value::Int(id) => u64::try_from(*id).ok(),
         Value::Unsigned(id) => Some(*id),
         _ => None,

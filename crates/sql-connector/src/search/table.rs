@@ -7,7 +7,7 @@ use crate::driver::{Connection, SqlError};
 use crate::orders::Schema;
 
 impl Database {
-    /// Returns true if the column of the IDs has `auto_increment`.
+    /// Returns true if the server numbers the orders.
     pub(super) async fn has_ascending_ids(&self, connection: &mut Connection) -> Result<bool, SqlError> {
         let (Some(table), Some(id)) = (self.file.orders_table(), self.file.orders.id.names().last()) else {
             return Ok(false);

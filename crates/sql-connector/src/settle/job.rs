@@ -34,12 +34,12 @@ pub(crate) trait Observer: Send + Sync {
     /// Notes that a query has returned rows.
     fn found_rows(&mut self, statement: &Statement);
 
-    /// Inspects a change before its rows are locked.
+    /// Inspects a change before its rows are locked. It may append a `returning` clause.
     async fn approve(
         &mut self,
         connection: &mut Connection,
         statement: &Statement,
-        query: &Query,
+        query: &mut Query,
     ) -> Result<(), SqlError>;
 
     /// Runs before a change.

@@ -17,6 +17,6 @@ mod write;
 pub(crate) use self::held_rows::HeldRows;
 pub(crate) use self::job::{Job, Observer};
 pub(crate) use self::locking::Locking;
-pub(crate) use self::payment::{payment_parameters, record_payment};
+pub(crate) use self::payment::{local_time, payment_parameters, record_payment};
 pub(crate) use self::runner::run;
 pub(crate) use self::transaction::{Closer, TRANSACTION_ORDERS_MAX};

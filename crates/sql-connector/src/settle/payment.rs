@@ -67,9 +67,7 @@ pub(crate) async fn payment_parameters(
     connection: &mut Connection,
     columns: Columns,
 ) -> Result<Row, SqlError> {
-    let mut query = Query::new("select ");
-    connection.dialect().add_local_time(payment.paid_at.unwrap_or_else(OffsetDateTime::now_utc), &mut query);
-    let local = query.row(connection).await?.at(0).clone();
+    let local = local_time(payment.paid_at.unwrap_or_else(OffsetDateTime::now_utc), connection).await?;
 
     let text = |text: &str| Value::Text(text.to_owned());
     let values = [
@@ -81,4 +79,11 @@ pub(crate) async fn payment_parameters(
         ("amount_minor", Value::Int(payment.amount_minor)),
     ];
     Ok(Row(values.map(|(name, value)| (name.to_owned(), value)).to_vec()))
+}
+
+/// Returns a time as a parameter in the session's zone.
+pub(crate) async fn local_time(time: OffsetDateTime, connection: &mut Connection) -> Result<Value, SqlError> {
+    let mut query = Query::new("select ");
+    connection.dialect().add_local_time(time, &mut query);
+    Ok(query.row(connection).await?.at(0).clone())
 }

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use connector::ErrorKind;
 use order::OrderId;
-use shop_file::{KeyedUpdate, ORDER_ID, Operation, Row, Stage, Value};
+use shop_file::{KeyedUpdate, ORDER_ID, Operation, Row, Stage, Triggers, Value};
 
 use super::job::{Job, Observer};
 use super::sender::Sender;
@@ -79,8 +79,7 @@ impl Runner<'_> {
     async fn perform_per_order(&mut self, operations: &[Operation]) -> Result<(), SqlError> {
         // Orders can be left out only as long as no earlier stage has changed them.
         let may_stop = operations[0] <= Operation::Set;
-        // A server that can only wait would lock the rows of further orders out of order, and deadlock customers.
-        let must_stop = operations.contains(&Operation::Set) && self.sender.connection.no_wait() == NoWait::Unsupported;
+        let must_stop = operations.contains(&Operation::Set) && self.needs_transaction_per_group();
         let started = Instant::now();
 
         for position in 0..self.orders.len() {
@@ -95,6 +94,13 @@ impl Runner<'_> {
             }
         }
         Ok(())
+    }
+
+    /// A server that can only wait would lock the rows of further orders out of order, and deadlock customers. A
+    /// deferred trigger would see the changes of later orders.
+    fn needs_transaction_per_group(&self) -> bool {
+        self.sender.connection.no_wait() == NoWait::Unsupported
+            || self.job.catalog.values().any(|table| table.triggers == Triggers::Deferred)
     }
 
     /// Returns true if the order belongs to the same group as the one before it.

@@ -53,13 +53,13 @@ impl<'a> Sender<'a> {
     }
 
     async fn flush(&mut self) -> Result<(), SqlError> {
-        let writes = std::mem::take(&mut self.queue);
+        let mut writes = std::mem::take(&mut self.queue);
         if writes.is_empty() {
             return Ok(());
         }
         if let Some(observer) = &mut self.observer {
-            for write in &writes {
-                let approved = observer.approve(self.connection, &write.change.statement, &write.query).await;
+            for write in &mut writes {
+                let approved = observer.approve(self.connection, &write.change.statement, &mut write.query).await;
                 approved.map_err(|error| self.job.locate(error, write.operation))?;
             }
         }

@@ -56,7 +56,7 @@ impl<'a> Write<'a> {
         let mut uses: HashMap<i64, usize> = HashMap::new();
         let mut groups: BTreeMap<_, Vec<(Value, &Input<'a>)>> = BTreeMap::new();
         for input in writes.iter().flat_map(|write| &write.inputs) {
-            let &Value::Int(key) = input.row.get(&update.key)? else { return None };
+            let &Value::Int(key) = input.row.get(&update.key)?.untyped() else { return None };
             let round = *uses.entry(key).and_modify(|count| *count += 1).or_default();
             let others: Vec<_> = update.other_parameters().map(|name| Parameters::of(&input.row).get(name)).collect();
             groups.entry((round, format!("{others:?}"))).or_default().push((Value::Int(key), input));

@@ -6,7 +6,7 @@ mod tls_settings;
 use std::net::IpAddr;
 
 use secrecy::{ExposeSecret, SecretString};
-use shop_file::TimeZone;
+use shop_file::{Syntax, TimeZone};
 use sqlx::mysql::MySqlConnectOptions;
 use url::Url;
 
@@ -107,9 +107,7 @@ fn parse_address(text: &str) -> Result<Url, String> {
     }
 
     let url = Url::parse(text).map_err(|error| format!("the URL is not valid ({error}); {ENCODING}"))?;
-    // SQLAlchemy appends the name of its driver, as in `mysql+pymysql`.
-    let scheme = url.scheme().split('+').next();
-    if url.cannot_be_a_base() || !matches!(scheme, Some("mysql" | "mariadb" | "mysql2" | "trilogy")) {
+    if url.cannot_be_a_base() || Syntax::of_url(text) != Some(Syntax::MySql) {
         return Err("the URL must begin with mysql:// or jdbc:mysql://".to_owned());
     }
     if url.fragment().is_some() || url.path().matches('/').count() > 1 {

@@ -1,19 +1,15 @@
 //! `overdue shop init`, `check` and `compare`: create and test a shop file, which describes how orders are found and
-//! closed in the shop's MySQL or MariaDB tables. `shop_service.rs` has the other subcommands.
+//! closed in the shop's tables. `shop_service.rs` has the other subcommands.
 
 mod check;
 mod compare;
 mod row_table;
 
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::path::PathBuf;
 
 use clap::Subcommand;
-use connector::Connector;
-use mysql::MySqlUrl;
 use order::OrderId;
-use secrecy::{ExposeSecret, SecretString};
-use shop_file::ShopFile;
+use secrecy::SecretString;
 
 use super::shop_service;
 use crate::failure::Failure;
@@ -24,7 +20,7 @@ use crate::settings::{GatewaySettings, ShopDatabaseSettings};
 pub(crate) enum Args {
     /// Print a shop file for this database. If the shop is not recognized, the file is a template that you complete
     Init {
-        /// URL of the shop's database: `mysql://user:password@host:3306/database`
+        /// URL of the shop's database: `mysql://user:password@host:3306/database` or `postgres://…`
         url: Option<SecretString>,
         #[command(flatten)]
         database: ShopDatabaseSettings,
@@ -58,27 +54,15 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
     match args {
         Args::Init { url, database } => init(url.as_ref(), &database).await,
         Args::Check { file, ids, database, gateways } => {
-            check::run(&*open(&file, &database)?, &file, &ids, &gateways).await
+            check::run(&*database.connector(&file)?, &file, &ids, &gateways).await
         }
-        Args::Compare { file, options, database } => compare::run(&*open(&file, &database)?, &options).await,
+        Args::Compare { file, options, database } => compare::run(&*database.connector(&file)?, &options).await,
         Args::Service(args) => shop_service::run(args).await,
     }
 }
 
 async fn init(url: Option<&SecretString>, settings: &ShopDatabaseSettings) -> Result<(), Failure> {
-    let given = url.map(MySqlUrl::parse).transpose().map_err(Failure::settings)?;
-    let missing =
-        || Failure::settings("name the shop's database: overdue shop init mysql://USER@HOST/DATABASE".to_owned());
-    let database = given.or(settings.url()?).ok_or_else(missing)?;
-    // `draft_file` drafts the shop file from the tables of the database. The URL is written into the file only if it
-    // was given as an argument.
-    let text = url.map(|url| url.expose_secret().trim());
-    print(mysql::draft_file(&database, text).await?.trim_end());
+    print(settings.draft_file(url).await?.trim_end());
     print_to_stderr("nothing in this file is verified yet: complete it, then run `overdue shop check FILE`");
     Ok(())
-}
-
-fn open(file: &Path, settings: &ShopDatabaseSettings) -> Result<Arc<dyn Connector>, Failure> {
-    let file = ShopFile::read(file).map_err(Failure::settings)?;
-    mysql::connector(file, settings.url()?, None).map_err(Failure::settings)
 }

@@ -52,7 +52,7 @@ Create others for this shop (`make demo SHOP=mall` does that):
 /// orders.
 pub(super) async fn play(args: &Args) -> Result<Report, Failure> {
     let server = setup::check(args).await?;
-    let url = args.shop_database.url()?;
+    let url = args.shop_database.mysql_url()?;
     if let Some(url) = &url {
         setup::refuse_other_machine(args, url.is_local(), &url.address())?;
     }
@@ -69,7 +69,7 @@ pub(super) async fn play(args: &Args) -> Result<Report, Failure> {
 
 /// Connects to the shop's database, which must be empty, runs the demo there, and deletes the shop's tables at the end.
 async fn play_at(args: &Args, server: &Broker, database: ShopDatabaseSettings) -> Result<Report, Failure> {
-    let url = database.url()?.ok_or_else(|| anyhow::anyhow!("the database of the shop has no URL"))?;
+    let url = database.mysql_url()?.ok_or_else(|| anyhow::anyhow!("the database of the shop has no URL"))?;
     let unreachable = |error| Failure::new(Kind::Unreachable, format!("cannot connect to {}: {error}", url.address()));
     let mall = Mall::connect(url.options()).await.map_err(unreachable)?;
     if !mall.is_empty().await? {

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use shop_file::{Query, Value};
-use sql_connector::{Connection, Fetch as _, SqlError};
+use shop_file::{Query, TableName, Value};
+
+use crate::driver::{Connection, Fetch as _, SqlError};
 
 /// Columns by table, with their types, in the order of the table.
-pub(super) type Tables = BTreeMap<String, Vec<Column>>;
+pub(super) type Tables = BTreeMap<TableName, Vec<Column>>;
 
 /// Column of a table.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -19,14 +20,12 @@ pub(super) struct Column {
 
 /// Returns the tables of the database.
 pub(super) async fn tables(connection: &mut Connection) -> Result<Tables, SqlError> {
-    let columns =
-        "select table_name, column_name, column_type, column_key, column_comment from information_schema.columns
-                   where table_schema = database() order by table_name, ordinal_position limit 20000";
     let mut tables = Tables::new();
-    for row in Query::new(columns).rows(connection).await? {
+    for row in Query::new(&connection.dialect().select_columns()).rows(connection).await? {
         let text = |position: usize| Value::to_string(row.at(position));
-        let column = Column { name: text(1), kind: text(2), is_key: text(3) == "PRI", comment: text(4) };
-        tables.entry(text(0)).or_default().push(column);
+        let column = Column { name: text(2), kind: text(3), is_key: row.at(4).integer() == Some(1), comment: text(5) };
+        let table = TableName { database: (*row.at(0) != Value::Null).then(|| text(0)), table: text(1) };
+        tables.entry(table).or_default().push(column);
     }
     Ok(tables)
 }

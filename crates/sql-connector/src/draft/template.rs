@@ -1,27 +1,32 @@
 //! Fills in `draft.toml` for an unknown shop. Values that follow from names alone are marked as guesses. Those that move
 //! money or stock stay blank, because names do not show what the shop charges or when it takes stock.
 
-use shop_file::{BLANK, GUESS, quoted};
-use sql_connector::{Connection, SqlError};
+use shop_file::{BLANK, GUESS, Syntax, TableName};
 
 use super::guess::{
     CREATED, DELETED, Guess, IS_PAID, ORDER_ID, ORDER_NUMBER, PAID_AT, QUANTITY, SKU, STATUS, STOCK, Table,
 };
 use super::samples::{comment, frequencies, values};
 use super::tables::{Column, Tables};
-
-const NO_TABLE: Table<'static> = Table { name: BLANK, columns: &[] };
+use crate::driver::{Connection, SqlError};
 
 pub(super) async fn draft(connection: &mut Connection, tables: &Tables) -> Result<String, SqlError> {
+    let syntax = connection.dialect().syntax();
+    let name = |column| column_sql(column, syntax);
+
+    let no_table = Table { name: &TableName { database: None, table: BLANK.to_owned() }, columns: &[] };
     let guess = Guess::new(tables);
-    let orders = guess.orders.first().copied().unwrap_or(NO_TABLE);
-    let lines = guess.lines.first().copied().unwrap_or(NO_TABLE);
+    let orders = guess.orders.first().copied().unwrap_or(no_table);
+    let lines = guess.lines.first().copied().unwrap_or(no_table);
 
     let (id, status) = (name(orders.key()), name(orders.find(STATUS)));
-    let not_deleted = orders.find(DELETED).map(|column| format!(" and {} = 0", column.name)).unwrap_or_default();
+    let not_deleted = orders
+        .find(DELETED)
+        .map(|column| format!(" and {}", flag_condition(column, false, syntax)))
+        .unwrap_or_default();
     let trades = format!(
         "select {id} as order_id, {BLANK} as gateway, {BLANK} as trade_no from {} where {id} in (:orders)",
-        quoted(orders.name)
+        orders.name.quoted(syntax)
     );
 
     let states = [orders.containing("status state"), orders.all(IS_PAID)].concat();
@@ -42,16 +47,16 @@ pub(super) async fn draft(connection: &mut Connection, tables: &Tables) -> Resul
 
     Ok(format!(
         include_str!("draft.toml"),
-        table = other_tables(&guess.orders) + &entry("table", orders.name),
+        table = other_tables(&guess.orders) + &entry("table", &orders.name.to_string()),
         id = entry("id", &id),
         waiting = states + &entry("waiting", &format!("{status} = {BLANK}{not_deleted}")),
-        paid = paid + &entry("paid", &paid_condition(orders)),
+        paid = paid + &entry("paid", &paid_condition(orders, syntax)),
         created = created + &entry("created", &name(orders.find(CREATED))),
         amount = amounts + &entry("amount_minor", BLANK),
         currency = entry("currency", &name(orders.find("currency_code currency"))),
         trades = numbers + &entry("trades", &trades),
         set = entry("set", &format!("{status} = {BLANK}")),
-        rows = other_tables(&guess.lines) + &items + &entry("rows", &select_lines(orders, lines)),
+        rows = other_tables(&guess.lines) + &items + &entry("rows", &select_lines(orders, lines, syntax)),
         stock = stock,
         columns = appendix(&guess, tables),
     ))
@@ -63,35 +68,47 @@ fn entry(key: &str, sql: &str) -> String {
     if sql == BLANK { line } else { format!("{line}  {GUESS}") }
 }
 
-/// Returns a text in double quotes, which lets the owner add SQL strings in single ones.
+/// Returns a text in quotes that let the owner add SQL strings, and that keep quoted names readable.
 pub(super) fn toml_string(text: &str) -> String {
+    if text.contains('"') && !text.contains(|character: char| character == '\'' || character.is_control()) {
+        return format!("'''{text}'''");
+    }
     format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n"))
 }
 
 /// Returns a column as SQL, or a blank.
-fn name(column: Option<&Column>) -> String {
+fn column_sql(column: Option<&Column>, syntax: Syntax) -> String {
+    // PostgreSQL converts unquoted names to lower case.
+    let is_plain = |c: char| (c.is_alphanumeric() || c == '_') && !(syntax == Syntax::Postgres && c.is_uppercase());
+
     match column {
-        Some(Column { name, .. }) if name.chars().all(|c| c.is_alphanumeric() || c == '_') => name.clone(),
-        Some(column) => quoted(&column.name),
+        Some(Column { name, .. }) if name.chars().all(is_plain) => name.clone(),
+        Some(column) => syntax.quoted(&column.name),
         None => BLANK.to_owned(),
     }
 }
 
-fn paid_condition(orders: Table<'_>) -> String {
+fn paid_condition(orders: Table<'_>, syntax: Syntax) -> String {
     match (orders.find(PAID_AT), orders.find(IS_PAID)) {
-        (Some(time), _) if time.kind.contains("int") => format!("{} > 0", time.name),
-        (Some(time), _) => format!("{} is not null", time.name),
-        (None, Some(flag)) => format!("{} = 1", flag.name),
+        (Some(time), _) if time.kind.contains("int") => format!("{} > 0", column_sql(Some(time), syntax)),
+        (Some(time), _) => format!("{} is not null", column_sql(Some(time), syntax)),
+        (None, Some(flag)) => flag_condition(flag, true, syntax),
         (None, None) => BLANK.to_owned(),
     }
 }
 
-/// Returns the query for the lines of orders. If several columns could be the SKU or the quantity, it is left blank.
-fn select_lines(orders: Table<'_>, lines: Table<'_>) -> String {
-    let only = |names: &str| name(lines.find(names).filter(|_| lines.all(names).len() == 1));
-    let (table, sku, quantity) = (quoted(lines.name), only(SKU), only(QUANTITY));
+fn flag_condition(flag: &Column, value: bool, syntax: Syntax) -> String {
+    let name = column_sql(Some(flag), syntax);
+    if flag.kind == "boolean" { format!("{name} = {value}") } else { format!("{name} = {}", u8::from(value)) }
+}
 
-    let (None, Some(Column { name: number, .. })) = (lines.find(ORDER_ID), lines.find(ORDER_NUMBER)) else {
+/// Returns the query for the lines of orders. If several columns could be the SKU or the quantity, it is left blank.
+fn select_lines(orders: Table<'_>, lines: Table<'_>, syntax: Syntax) -> String {
+    let name = |column: Option<&Column>| column_sql(column, syntax);
+    let only = |names: &str| name(lines.find(names).filter(|_| lines.all(names).len() == 1));
+    let (table, sku, quantity) = (lines.name.quoted(syntax), only(SKU), only(QUANTITY));
+
+    let (None, Some(number)) = (lines.find(ORDER_ID), lines.find(ORDER_NUMBER)) else {
         let order = name(lines.find(ORDER_ID));
         return format!(
             "select {order} as order_id, {sku} as sku, {quantity} as quantity from {table} where {order} in (:orders)"
@@ -99,16 +116,17 @@ fn select_lines(orders: Table<'_>, lines: Table<'_>) -> String {
     };
 
     let id = name(orders.key());
-    let own_number = name(orders.find(&format!("{number} {ORDER_NUMBER} sn no number")));
+    let own_number = name(orders.find(&format!("{} {ORDER_NUMBER} sn no number", number.name)));
+    let number = name(Some(number));
     format!(
         "select o.{id} as order_id, l.{sku} as sku, l.{quantity} as quantity from {table} l \
          join {} o on o.{own_number} = l.{number} where o.{id} in (:orders)",
-        quoted(orders.name)
+        orders.name.quoted(syntax)
     )
 }
 
 fn other_tables(candidates: &[Table<'_>]) -> String {
-    let names: Vec<_> = candidates.iter().skip(1).map(|table| table.name).collect();
+    let names: Vec<_> = candidates.iter().skip(1).map(|table| table.name.to_string()).collect();
     if names.is_empty() { String::new() } else { comment(&format!("Other candidates: {}", names.join(", "))) }
 }
 
@@ -124,7 +142,7 @@ fn appendix(guess: &Guess<'_>, tables: &Tables) -> String {
     }
 
     if guess.orders.is_empty() {
-        let names: Vec<&str> = tables.keys().map(String::as_str).collect();
+        let names: Vec<_> = tables.keys().map(TableName::to_string).collect();
         text += &format!("\n{}", comment(&format!("Tables of the database: {}", names.join(", "))));
     }
     text

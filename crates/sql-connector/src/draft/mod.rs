@@ -7,11 +7,10 @@ mod tables;
 mod template;
 
 use connector::ConnectorError;
-use shop_file::{Catalog, GUESS, ShopFile};
-use sql_connector::{Connection, Pool, SqlError};
+use shop_file::{Catalog, GUESS, ShopFile, Syntax, TimeZone};
 
 use self::tables::{Tables, tables};
-use crate::connection::{MySqlDriver, MySqlUrl};
+use crate::driver::{Connection, Driver, Pool, SqlError};
 
 /// File of macrozheng/mall.
 pub const MALL: &str = include_str!("../../../../examples/shops/mall.toml");
@@ -26,8 +25,12 @@ const KNOWN: [&str; 4] = [
 
 /// Returns a shop file for this database. `url` is written into the file. With `None`, the file gets a comment instead,
 /// which points to `OVERDUE_SHOP_DATABASE_URL`.
-pub async fn draft_file(database: &MySqlUrl, url: Option<&str>) -> Result<String, ConnectorError> {
-    let pool = Pool::new(Box::new(MySqlDriver::new(database.clone(), None, None)));
+pub async fn draft_file(
+    driver: impl Driver,
+    url: Option<&str>,
+    time_zone: Option<&TimeZone>,
+) -> Result<String, ConnectorError> {
+    let pool = Pool::new(Box::new(driver));
     let text = pool.call(async |connection| known_or_draft(connection).await).await?;
 
     let url_line = match url {
@@ -35,7 +38,7 @@ pub async fn draft_file(database: &MySqlUrl, url: Option<&str>) -> Result<String
         None => "# OVERDUE_SHOP_DATABASE_URL has the URL.\n".to_owned(),
     };
 
-    let fill_in = |line: &str| match &database.time_zone {
+    let fill_in = |line: &str| match time_zone {
         _ if line.starts_with("url = ") => url_line.clone(),
         Some(zone) if line.trim_start_matches("# ").starts_with("time_zone = ") => {
             format!("time_zone = \"{}\"\n", zone.as_str())
@@ -49,7 +52,7 @@ pub async fn draft_file(database: &MySqlUrl, url: Option<&str>) -> Result<String
 async fn known_or_draft(connection: &mut Connection) -> Result<String, SqlError> {
     let tables = tables(connection).await?;
 
-    match KNOWN.into_iter().find(|known| fits(known, &tables)) {
+    match KNOWN.into_iter().find(|known| fits(known, &tables, connection.dialect().syntax())) {
         Some(known) => Ok(known.lines().map(mark_default).collect()),
         None => template::draft(connection, &tables).await,
     }
@@ -64,10 +67,11 @@ fn mark_default(line: &str) -> String {
 }
 
 /// Returns true if the database has all tables that a known shop's file changes.
-fn fits(known: &str, tables: &Tables) -> bool {
+fn fits(known: &str, tables: &Tables, syntax: Syntax) -> bool {
     let Ok(file) = ShopFile::parse("", known) else { return false };
     let mut needed = file.changes().flat_map(|change| change.statement.changed_tables(&Catalog::new()));
-    needed.all(|table| tables.keys().any(|name| name.eq_ignore_ascii_case(&table.name.table)))
+    file.syntax == syntax
+        && needed.all(|table| tables.keys().any(|name| name.to_string().eq_ignore_ascii_case(&table.name.table)))
 }
 
 #[cfg(test)]
@@ -79,11 +83,10 @@ mod tests {
         for known in KNOWN {
             let file = ShopFile::parse("shop.toml", known).unwrap();
             let changes = file.changes();
-            let names = changes
-                .flat_map(|change| change.statement.tables())
-                .map(|table| (table.name.table.clone(), Vec::new()));
+            let names =
+                changes.flat_map(|change| change.statement.tables()).map(|table| (table.name.clone(), Vec::new()));
             let tables: Tables = names.collect();
-            assert_eq!(KNOWN.iter().filter(|other| fits(other, &tables)).count(), 1, "{known}");
+            assert_eq!(KNOWN.iter().filter(|other| fits(other, &tables, file.syntax)).count(), 1, "{known}");
         }
     }
 }

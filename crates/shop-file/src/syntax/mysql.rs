@@ -1,9 +1,5 @@
 //! Facts about MySQL's syntax that the analysis of statements depends on.
 
-use sqlparser::dialect::MySqlDialect;
-
-pub(crate) const GRAMMAR: MySqlDialect = MySqlDialect {};
-
 /// Openings of comments whose content the server executes.
 pub(crate) const EXECUTABLE_COMMENTS: [&str; 2] = ["/*!", "/*M!"];
 
@@ -17,21 +13,9 @@ pub(crate) const COMPOUND_UNITS: [&str; 7] =
 /// Function whose result depends on the directly preceding statement.
 pub(crate) const ROW_COUNT: &str = "row_count";
 
-/// Inputs of a function.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum FunctionKind {
-    /// Only its arguments and the clock.
-    Scalar,
-    /// Several rows.
-    Aggregate,
-    /// Possibly the state of the session or of tables, which it does not change.
-    ReadOnly,
-    /// Anything: it may be a stored function that reads and changes tables.
-    Unknown,
-}
-
 /// Scalar functions that are built into every supported server, so that no stored function can take their name.
-const SCALARS: &str = "abs adddate addtime ascii bin ceil ceiling char char_length character_length coalesce concat \
+pub(super) const SCALARS: &str = "\
+    abs adddate addtime ascii bin ceil ceiling char char_length character_length coalesce concat \
     concat_ws conv convert_tz crc32 curdate current_date current_time current_timestamp curtime date date_add \
     date_format date_sub datediff day dayofmonth dayofweek elt field find_in_set floor format from_unixtime greatest \
     hex hour if ifnull instr isnull json_array json_contains json_extract json_insert json_length json_object \
@@ -42,26 +26,7 @@ const SCALARS: &str = "abs adddate addtime ascii bin ceil ceiling char char_leng
     utc_time utc_timestamp values week weekday year";
 
 /// Scalar functions that some servers lack, and that shops then define themselves.
-const NEWER_SCALARS: &str = "bin_to_uuid json_overlaps json_value regexp_like regexp_replace regexp_substr uuid_to_bin";
+pub(super) const NEWER_SCALARS: &str =
+    "bin_to_uuid json_overlaps json_value regexp_like regexp_replace regexp_substr uuid_to_bin";
 
-const AGGREGATES: &str = "avg bit_and bit_or bit_xor count group_concat max min sum";
-
-impl FunctionKind {
-    /// Classifies a call by its name in lower case, including any quotes and database.
-    pub(crate) fn of(name: &str, has_arguments: bool) -> Self {
-        let is_among = |names: &str| names.split(' ').any(|known| known == name);
-
-        match name {
-            _ if is_among(SCALARS) => Self::Scalar,
-            _ if is_among(AGGREGATES) => Self::Aggregate,
-            ROW_COUNT | "last_insert_id" if !has_arguments => Self::ReadOnly,
-            _ if is_among(NEWER_SCALARS) => Self::ReadOnly,
-            _ => Self::Unknown,
-        }
-    }
-}
-
-/// Returns a name as a quoted identifier.
-pub fn quoted(name: &str) -> String {
-    format!("`{}`", name.replace('`', "``"))
-}
+pub(super) const AGGREGATES: &str = "avg bit_and bit_or bit_xor count group_concat max min sum";

@@ -1,11 +1,11 @@
 //! Describes candidate columns with sample values, as comments of the draft.
 
 use connector::ErrorKind;
-use shop_file::{Query, Row, quoted};
-use sql_connector::{Connection, Fetch as _, SqlError};
+use shop_file::{Query, Row, Syntax};
 
 use super::guess::Table;
 use super::tables::Column;
+use crate::driver::{Connection, Dialect, Fetch as _, SqlError};
 
 /// Maximum length of a sample value, in characters.
 const LENGTH_MAX: usize = 40;
@@ -20,8 +20,11 @@ pub(super) async fn values(
         return Ok(String::new());
     }
 
-    let list: Vec<_> = columns.iter().map(|column| as_text(column)).collect();
-    let rows = fetch(connection, &format!("select {} {} limit 3", list.join(", "), from_newest(table))).await?;
+    let dialect = connection.dialect();
+    let list: Vec<_> = columns.iter().map(|column| as_text(column, dialect)).collect();
+    let rows =
+        fetch(connection, &format!("select {} {} limit 3", list.join(", "), from_newest(table, dialect.syntax())))
+            .await?;
 
     let describe = |(position, column): (usize, &&Column)| {
         line(table, column, rows.iter().map(|row| row.at(position).to_string()))
@@ -35,10 +38,12 @@ pub(super) async fn frequencies(
     table: Table<'_>,
     columns: &[&Column],
 ) -> Result<String, SqlError> {
+    let dialect = connection.dialect();
     let mut lines = String::new();
 
     for column in columns {
-        let newest = format!("select {} as v {} limit 10000", as_text(column), from_newest(table));
+        let newest =
+            format!("select {} as v {} limit 10000", as_text(column, dialect), from_newest(table, dialect.syntax()));
         let rows =
             fetch(connection, &format!("select v, count(*) from ({newest}) n group by 1 order by 1 limit 20")).await?;
 
@@ -47,14 +52,16 @@ pub(super) async fn frequencies(
     Ok(lines)
 }
 
-fn as_text(column: &Column) -> String {
-    let to_number = if column.kind.starts_with("bit") { " + 0" } else { "" };
-    format!("left(cast({}{to_number} as char), {LENGTH_MAX})", quoted(&column.name))
+fn as_text(column: &Column, dialect: &dyn Dialect) -> String {
+    let type_name = column.kind.split('(').next().unwrap_or_default().to_owned();
+    let column = shop_file::Column { name: column.name.clone(), type_name, ..Default::default() };
+
+    format!("left({}, {LENGTH_MAX})", dialect.readable("t", &column))
 }
 
-fn from_newest(table: Table<'_>) -> String {
-    let order = table.key().map(|key| format!("order by {} desc", quoted(&key.name))).unwrap_or_default();
-    format!("from {} {order}", quoted(table.name))
+fn from_newest(table: Table<'_>, syntax: Syntax) -> String {
+    let order = table.key().map(|key| format!("order by t.{} desc", syntax.quoted(&key.name))).unwrap_or_default();
+    format!("from {} as t {order}", table.name.quoted(syntax))
 }
 
 /// Returns no rows for a table that cannot be read, because the draft is useful without samples.

@@ -2,6 +2,8 @@
 
 use std::cmp::Reverse;
 
+use shop_file::TableName;
+
 use super::tables::{Column, Tables};
 
 /// Candidates for each role, the most likely first.
@@ -13,7 +15,7 @@ pub(super) struct Guess<'a> {
 
 #[derive(Clone, Copy)]
 pub(super) struct Table<'a> {
-    pub(super) name: &'a str,
+    pub(super) name: &'a TableName,
     pub(super) columns: &'a [Column],
 }
 
@@ -23,22 +25,21 @@ const CANDIDATES_MAX: usize = 8;
 /// Names of columns in real shops, separated by spaces. If a table has several of a list, the earliest wins.
 pub(super) const STATUS: &str = "order_status status state order_state orderstatus";
 pub(super) const DELETED: &str = "deleted is_deleted is_del delete_flag delete_status is_delete is_delete_time";
-pub(super) const CREATED: &str = "create_time created_at add_time checkout_completed_at createtime created created_time gmt_create date_add placed_at ordered_at order_time order_date date_added";
+pub(super) const CREATED: &str = "order_placed_at date_placed create_time created_at add_time checkout_completed_at createtime created created_time gmt_create date_add placed_at ordered_at order_time order_date date_added inserted_at";
 pub(super) const PAID_AT: &str = "pay_time payment_time paid_at paid_time pay_date paytime payment_date";
 pub(super) const IS_PAID: &str = "paid is_paid is_payed";
 const AMOUNT: &str = "pay_amount actual_price actual_total flow_price total_price total_amount order_amount pay_price amount total grand_total";
-pub(super) const ORDER_ID: &str = "order_id orderid oid id_order";
+pub(super) const ORDER_ID: &str = "order_id orderid oid id_order order_item_order_id";
 pub(super) const ORDER_NUMBER: &str = "order_no order_sn order_number";
-pub(super) const SKU: &str =
-    "sku_id product_sku_id goods_sku_id variant_id attr_value_id sku product_id goods_id item_id prod_id";
+pub(super) const SKU: &str = "sku_id product_sku_id goods_sku_id variant_id product_variant_id attr_value_id sku product_id goods_id item_id prod_id";
 pub(super) const QUANTITY: &str = "quantity product_quantity qty number num count goods_count goods_num buy_num buy_number cart_num pay_num prod_count";
-pub(super) const STOCK: &str = "lock_stock on_hold reserved reserved_stock stock stocks stock_num total_stock total_stocks inventory goods_number quantity number";
+pub(super) const STOCK: &str = "lock_stock on_hold reserved reserved_stock stock stocks stock_num total_stock total_stocks inventory goods_number stock_allocated quantity_allocated reserved_quantity count_on_hand quantity qty number";
 
 impl<'a> Guess<'a> {
     pub(super) fn new(tables: &'a Tables) -> Self {
         let orders = ranked(tables, |table| {
             let usual = [STATUS, CREATED, AMOUNT].into_iter().filter(|names| table.has(names)).count();
-            let is_order = table.name.to_lowercase().trim_end_matches('s').ends_with("order");
+            let is_order = table.name.table.to_lowercase().trim_end_matches('s').ends_with("order");
             let score = usual + 4 * usize::from(is_order) + usize::from(table.has(PAID_AT) || table.has(IS_PAID));
             usize::from(usual > 1 && table.is_named(&["order"])) * score
         });
@@ -64,7 +65,7 @@ fn ranked(tables: &Tables, score: impl Fn(&Table<'_>) -> usize) -> Vec<Table<'_>
     let all = tables.iter().map(|(name, columns)| Table { name, columns });
     let mut ranked: Vec<_> = all.filter(|table| score(table) > 0).collect();
 
-    ranked.sort_by_key(|table| (Reverse(score(table)), table.name.len()));
+    ranked.sort_by_key(|table| (Reverse(score(table)), table.name.to_string().len()));
     ranked.truncate(CANDIDATES_MAX);
     ranked
 }
@@ -72,7 +73,7 @@ fn ranked(tables: &Tables, score: impl Fn(&Table<'_>) -> usize) -> Vec<Table<'_>
 impl<'a> Table<'a> {
     /// Returns the columns with these names, in the order of the names.
     pub(super) fn all(&self, names: &str) -> Vec<&'a Column> {
-        let column = |name| self.columns.iter().find(|column| column.name.eq_ignore_ascii_case(name));
+        let column = |name: &str| self.columns.iter().find(|column| snake_case(&column.name) == snake_case(name));
         names.split(' ').filter_map(column).collect()
     }
 
@@ -83,7 +84,7 @@ impl<'a> Table<'a> {
 
     /// Returns the columns whose name contains one of these words.
     pub(super) fn containing(&self, words: &str) -> Vec<&'a Column> {
-        let matches = |column: &&Column| words.split(' ').any(|word| column.name.to_lowercase().contains(word));
+        let matches = |column: &&Column| words.split(' ').any(|word| snake_case(&column.name).contains(word));
         self.columns.iter().filter(matches).collect()
     }
 
@@ -99,7 +100,22 @@ impl<'a> Table<'a> {
 
     /// Returns true if the name of the table contains one of these words.
     fn is_named(&self, words: &[&str]) -> bool {
-        let name = self.name.to_lowercase();
+        let name = self.name.table.to_lowercase();
         words.iter().any(|word| name.contains(word))
     }
+}
+
+/// Returns a name such as `createdAt` or `CREATED_AT` as `created_at`.
+fn snake_case(name: &str) -> String {
+    let mut result = String::new();
+    let mut previous = '_';
+
+    for character in name.chars() {
+        if previous.is_lowercase() && character.is_uppercase() {
+            result.push('_');
+        }
+        result.extend(character.to_lowercase());
+        previous = character;
+    }
+    result
 }

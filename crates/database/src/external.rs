@@ -1,0 +1,54 @@
+//! Logins to the database of another application, with the same URLs, TLS and failover as for Overdue's own.
+
+use sqlx::PgConnection;
+
+use crate::connector::Connector;
+use crate::sqlx_pool::SqlxManager;
+use crate::text_query::TextQuery as _;
+use crate::tokio_pool::TokioManager;
+use crate::{DatabaseError, DatabaseUrl};
+
+/// Source of connections to which no session setting has been applied.
+pub struct ExternalDatabase {
+    url: DatabaseUrl,
+    connector: Connector,
+    manager: SqlxManager,
+}
+
+impl ExternalDatabase {
+    /// Reads the URL's certificates, without connecting.
+    pub fn new(url: DatabaseUrl) -> Result<Self, DatabaseError> {
+        let connector = Connector::external(&url)?;
+        Ok(Self { url, manager: SqlxManager::new(connector.clone())?, connector })
+    }
+
+    /// Returns hosts, ports and database, for messages.
+    pub fn address(&self) -> String {
+        format!("{}/{}", self.url.address(), self.name())
+    }
+
+    /// Returns the name of the database.
+    pub fn name(&self) -> &str {
+        &self.url.database
+    }
+
+    /// Returns the URL's session settings, which the caller must apply.
+    pub fn settings(&self) -> &[(String, String)] {
+        &self.url.settings
+    }
+
+    /// Connects to the primary server.
+    pub async fn connect(&self) -> Result<PgConnection, DatabaseError> {
+        Ok(self.connector.connect(&self.manager).await?.into_inner())
+    }
+
+    /// Returns the time zone that new sessions get. It needs the other driver, because sqlx logs in with UTC.
+    pub async fn default_time_zone(&self) -> Result<String, DatabaseError> {
+        let mut connection = self.connector.connect(&TokioManager::new(self.connector.clone())?).await?;
+
+        match connection.texts("show timezone").await {
+            Ok(rows) => Ok(rows.into_iter().flatten().flatten().collect()),
+            Err(failure) => Err(DatabaseError::Unreachable { address: self.url.address(), reason: failure.reason }),
+        }
+    }
+}

@@ -1,0 +1,47 @@
+//! Notices tables that change while the orders still wait, from the server's statistics.
+
+use std::collections::BTreeMap;
+use std::time::Instant;
+
+use shop_file::TableName;
+
+use super::baseline::Baseline;
+use super::scope::Scope;
+use crate::driver::{Connection, SqlError};
+
+/// Changes since the start of a comparison.
+pub(super) struct Activity<'a> {
+    scope: &'a Scope,
+    /// Time at which the first change of each table was noticed.
+    pub(super) touched_at: BTreeMap<TableName, Instant>,
+    /// Latest counters of written rows.
+    writes: BTreeMap<TableName, Option<i64>>,
+}
+
+impl<'a> Activity<'a> {
+    pub(super) fn new(scope: &'a Scope) -> Self {
+        let writes = scope.tables.values().map(|table| (table.name.clone(), table.writes)).collect();
+        Self { scope, touched_at: BTreeMap::new(), writes }
+    }
+
+    pub(super) async fn update(
+        &mut self,
+        connection: &mut Connection,
+        baseline: &mut Baseline,
+    ) -> Result<(), SqlError> {
+        for table in self.scope.current(connection).await? {
+            if self.touched_at.contains_key(&table.name) {
+                continue;
+            }
+
+            // A counter also moves for the trial and for changes before the start, so the rows must confirm it.
+            let has_counted = self.writes.insert(table.name.clone(), table.writes) != Some(table.writes);
+            let is_touched = self.scope.has_moved(&table)
+                || has_counted && !baseline.changes(connection, std::slice::from_ref(&table)).await?.is_empty();
+            if is_touched {
+                self.touched_at.insert(table.name, Instant::now());
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,107 @@
+//! Finds rows that become orders after the poll by ID has passed them, as carts do at the checkout. It searches by
+//! `created`, and only if an index makes that cheap. Otherwise the periodic reading of the table finds such rows.
+
+use std::collections::HashSet;
+use std::time::Instant;
+
+use connector::ErrorKind;
+use order::OrderId;
+use shop_file::{Index, Query, Row};
+use time::{Duration, OffsetDateTime};
+
+use crate::driver::{Connection, Fetch as _, SqlError};
+use crate::orders::{Schema, now};
+
+/// Time between `created` and the commit that every poll allows, and that a thorough poll allows.
+const COMMIT_USUAL: Duration = Duration::seconds(2);
+const COMMIT_MAX: Duration = Duration::seconds(30);
+
+/// Time after which the indexes are read again.
+const INDEXES_AGE_MAX: Duration = Duration::seconds(30);
+
+/// Progress of the search for former carts.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Carts {
+    /// Whether `created` has an index, and when that was read.
+    is_indexed: Option<(bool, Instant)>,
+    polled_at: Option<OffsetDateTime>,
+    /// Recent waiting orders that a poll has returned, with their time of creation.
+    reported: HashSet<(OrderId, OffsetDateTime)>,
+}
+
+impl Carts {
+    /// Adds former carts to the `rows` that the poll by ID has found. `select_where` is the query up to its condition.
+    pub(super) async fn add_to(
+        &mut self,
+        rows: &mut Vec<Row>,
+        connection: &mut Connection,
+        schema: Schema<'_>,
+        select_where: Query,
+        is_thorough: bool,
+    ) -> Result<(), SqlError> {
+        if !self.is_enabled(connection, schema).await? {
+            return Ok(());
+        }
+
+        let now = now(connection).await?;
+        let previous = self.polled_at.replace(now).unwrap_or(now);
+        self.reported.retain(|(_, created_at)| *created_at > previous - 2 * COMMIT_MAX);
+        self.reported.extend(rows.iter().filter_map(waiting_order));
+
+        let since = previous - if is_thorough { COMMIT_MAX } else { COMMIT_USUAL };
+        let mut placed = waiting_since(select_where, schema, since).rows(connection).await?;
+
+        // A row from the future is not new: with a wrong time zone, it may be hours old.
+        placed.retain(|row| {
+            waiting_order(row).is_some_and(|order| order.1 < now + COMMIT_MAX && self.reported.insert(order))
+        });
+
+        // A row may have changed between the two queries, and the later state counts.
+        let ids: HashSet<_> = placed.iter().map(Row::order_id).collect();
+        rows.retain(|row| !ids.contains(&row.order_id()));
+        rows.extend(placed);
+        Ok(())
+    }
+
+    async fn is_enabled(&mut self, connection: &mut Connection, schema: Schema<'_>) -> Result<bool, SqlError> {
+        if let Some((is_indexed, _)) = self.is_indexed.filter(|(_, read_at)| read_at.elapsed() < INDEXES_AGE_MAX) {
+            return Ok(is_indexed);
+        }
+
+        let is_indexed = is_created_indexed(connection, schema).await?;
+        self.is_indexed = Some((is_indexed, Instant::now()));
+        Ok(is_indexed)
+    }
+}
+
+/// Returns true if an index may contain `created`, and the server finds recent orders without reading the whole table.
+pub(crate) async fn is_created_indexed(connection: &mut Connection, schema: Schema<'_>) -> Result<bool, SqlError> {
+    let orders = &schema.file.orders;
+    let Some(table) = schema.file.lock.tables().first() else { return Ok(false) };
+
+    let may_serve =
+        |index: &Index| index.columns.is_empty() || index.columns.iter().any(|column| orders.created.mentions(column));
+    if !connection.table(&table.name).await?.indexes.iter().any(may_serve) {
+        return Ok(false);
+    }
+
+    let select_where = Query::new(&format!("select 1 from {}\n where ", orders.table.text));
+    let reads = connection.full_reads(&waiting_since(select_where, schema, OffsetDateTime::now_utc())).await;
+    match reads {
+        Ok(reads) => Ok(reads.iter().all(|read| !read.alias.eq_ignore_ascii_case(&table.alias))),
+        // Some proxies do not explain statements, and MySQL needs a further privilege for views.
+        Err(error) if matches!(error.kind, ErrorKind::Refused | ErrorKind::Misconfigured) => Ok(false),
+        Err(error) => Err(error),
+    }
+}
+
+fn waiting_since(mut query: Query, Schema { file, columns }: Schema<'_>, since: OffsetDateTime) -> Query {
+    query.text(&format!("({}\n) and ", file.orders.waiting.text));
+    columns.add_created_since(&file.orders.created, since, &mut query);
+    query
+}
+
+/// Returns ID and time of creation, if a row of `select_orders` waits.
+fn waiting_order(row: &Row) -> Option<(OrderId, OffsetDateTime)> {
+    row.order_id().zip(row.at(3).instant()).filter(|_| row.at(1).integer() == Some(1))
+}

@@ -1,0 +1,105 @@
+//! `overdue shop compare`. The tests play the shop's timeout with SQL of their own.
+
+use std::time::Duration;
+
+use connector::{Agreement, CloseComparison, CompareRequest};
+use tokio::sync::Notify;
+
+use crate::shop::{Shop, hook, id};
+
+const OWN_CLOSE: &str = r#"
+    update "Order" set "orderStatus" = 'EXPIRED' where id = 1;
+    update inventory set stock = stock + 2 where "skuId" = 1;
+    insert into order_log ("orderId", note) values (1, 'it''s :late; 1');"#;
+
+/// Compares order 1, and runs `own_close` as soon as the comparison waits. It receives a signal for each further poll.
+async fn compare_with(shop: &Shop, own_close: impl AsyncFnOnce(&Notify)) -> CloseComparison {
+    let (connector, polled, ids) = (shop.connector(), Notify::new(), [id("1")]);
+    let on_wait = |_: &[_], _| polled.notify_one();
+    let request =
+        CompareRequest { ids: &ids, timeout: Duration::from_mins(1), grace: Duration::ZERO, on_wait: &on_wait };
+
+    let closing = async {
+        polled.notified().await;
+        own_close(&polled).await;
+        std::future::pending().await
+    };
+    tokio::select! {
+        comparison = connector.compare(request) => comparison.unwrap(),
+        never = closing => never,
+    }
+}
+
+async fn compare(shop: &Shop, statements: &str) -> CloseComparison {
+    compare_with(shop, async |_| drop(shop.execute(statements).await)).await
+}
+
+#[tokio::test]
+async fn deferred_triggers_count_for_the_file_and_tables_of_overdue_do_not_count() {
+    let shop = Shop::open().await;
+    shop.execute(&hook("insert into audit.trail default values")).await;
+    shop.execute(
+        r#"create schema audit;
+           create table audit.trail (id uuid primary key default gen_random_uuid(), at timestamp default now());
+           create constraint trigger hook after update on "Order" initially deferred for each row execute function hook()"#,
+    )
+    .await;
+
+    // The lock shows that the waiting comparison blocks no migration.
+    let more = r#"insert into public.inventory (sku_id, available) values ('tea', 1); lock "OrderLine""#;
+    let comparison = compare(&shop, &format!("{OWN_CLOSE} {more}")).await;
+
+    assert_eq!(comparison.result, Agreement::Same, "{comparison:#?}");
+    assert!(comparison.diff.both.iter().any(|row| row.table == "audit.trail"));
+    shop.finish().await;
+}
+
+#[tokio::test]
+async fn a_missing_change_of_a_partitioned_table_gets_a_hint() {
+    let shop = Shop::open().await;
+    shop.execute(
+        r#"create table "Points" (id int primary key, "Sum" int) partition by list (id);
+           create table all_points partition of "Points" default;
+           insert into "Points" values (1, 10)"#,
+    )
+    .await;
+
+    let comparison = compare(&shop, &format!(r#"{OWN_CLOSE} update "Points" set "Sum" = 15"#)).await;
+
+    assert_eq!(comparison.result, Agreement::Different);
+    assert_eq!(comparison.diff.hints, [r#"update "Points" set "Sum" = "Sum" + 5 where "id" = 1"#]);
+    shop.finish().await;
+}
+
+#[tokio::test]
+async fn a_table_with_hidden_rows_is_not_verified_and_the_others_are_compared() {
+    let mut shop = Shop::open().await;
+    shop.use_new_user().await;
+    shop.execute(&format!("grant pg_read_all_data, pg_write_all_data to {}", shop.user())).await;
+    shop.execute("create table accounts (id int); alter table accounts enable row level security").await;
+
+    let comparison = compare(&shop, OWN_CLOSE).await;
+
+    assert_eq!((comparison.result, comparison.diff.both.len()), (Agreement::NotVerified, 3), "{comparison:#?}");
+    assert_eq!(comparison.evidence.not_verified[0].object, "table accounts");
+    shop.finish().await;
+}
+
+#[tokio::test]
+async fn a_table_that_changes_during_the_wait_does_not_count_against_the_file() {
+    let shop = Shop::open().await;
+    shop.execute("create table visits (id int)").await;
+
+    let comparison = compare_with(&shop, async |polled| {
+        shop.execute("insert into visits values (1)").await;
+        shop.until_exists("pg_stat_user_tables where relname = 'visits' and n_tup_ins = 1").await;
+        for _ in 0..4 {
+            polled.notified().await;
+        }
+        shop.execute(OWN_CLOSE).await;
+    })
+    .await;
+
+    assert_eq!(comparison.result, Agreement::NotVerified, "{comparison:#?}");
+    shop.finish().await;
+}

@@ -1,0 +1,69 @@
+//! Closes that meet the transactions of customers.
+
+use connector::{ErrorKind, Outcome};
+use tests::eventually;
+
+use crate::shop::{Shop, close, id, load, run};
+
+const WAITING: &str = "pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'";
+
+#[tokio::test]
+async fn a_payment_that_commits_while_the_close_waits_wins() {
+    let shop = Shop::open().await;
+    // The close must not depend on the default isolation level.
+    let name = &shop.world.vhost;
+    shop.execute(&format!(r#"alter database "{name}" set default_transaction_isolation = 'repeatable read'"#)).await;
+    shop.edit("not details ? 'invoice'", r#"not exists (select from receipts r where r.id = "Order".id)"#);
+    shop.execute(r#"create table receipts (id bigint references "Order")"#).await;
+
+    let connector = shop.connector();
+    let due = [(id("1"), load(&*connector, "1").await.revision)];
+    let mut customer = shop.execute("begin; insert into receipts values (1)").await;
+
+    let closing = async {
+        loop {
+            match connector.close(&due).await {
+                Err(error) => assert_eq!(error.kind, ErrorKind::Slow),
+                Ok((_, verdicts)) => return verdicts,
+            }
+        }
+    };
+    let (verdicts, ()) = tokio::join!(closing, async {
+        shop.until_exists(WAITING).await;
+        run(&mut customer, "commit").await;
+    });
+
+    assert_eq!(verdicts[&id("1")], Ok(Outcome::Changed));
+    assert_eq!(shop.state().await, "UNPAID UNPAID UNPAID 94");
+    shop.finish().await;
+}
+
+#[tokio::test]
+async fn a_close_holds_no_other_stock_while_it_waits_for_a_customer() {
+    let shop = Shop::open().await;
+    shop.execute(r#"insert into "OrderLine" values (1, 2, 1)"#).await;
+    let mut customer = shop.execute(r#"begin; update inventory set stock = stock - 5 where "skuId" = 2"#).await;
+
+    let closing = eventually("the order closes", async || close(&*shop.connector(), &["1"]).await.is_ok());
+    tokio::join!(closing, async {
+        shop.until_exists(&format!("{WAITING} and query like '%for no key update%'")).await;
+        run(&mut customer, r#"update inventory set stock = stock - 5 where "skuId" = 1; commit"#).await;
+    });
+
+    assert_eq!(shop.texts(r#"select stock from inventory order by "skuId""#).await, ["91", "96"]);
+    shop.finish().await;
+}
+
+#[tokio::test]
+async fn a_locked_row_delays_only_the_orders_that_need_it() {
+    let shop = Shop::open().await;
+    shop.execute(r#"insert into "OrderLine" values (2, 2, 1)"#).await;
+    let customer = shop.execute(r#"begin; update inventory set stock = 0 where "skuId" = 2"#).await;
+
+    let outcomes = shop.close(&["1", "2", "3"]).await;
+
+    assert!(matches!(outcomes[1], Outcome::Locked(_)), "{outcomes:?}");
+    assert_eq!(shop.state().await, "EXPIRED UNPAID EXPIRED 98");
+    drop(customer);
+    shop.finish().await;
+}

@@ -1,0 +1,13 @@
+//! Shop files on PostgreSQL. `tests/shops` covers the logic that all databases share; these tests cover the driver,
+//! and one path through each feature.
+
+mod checks;
+mod closes;
+mod compare;
+mod extra;
+mod locks;
+mod processes;
+mod schemas;
+mod search;
+mod shop;
+mod times;

@@ -1,0 +1,93 @@
+//! Whole processes that share a database with the shop.
+
+use gateway_sim::State;
+use tests::{WatchReport, World, simulator, wechat_environment};
+
+use crate::shop::{Shop, run};
+
+/// Opens a shop whose customers have about a second to pay.
+async fn quick_shop() -> Shop {
+    let shop = Shop::empty(World::new().await).await;
+    shop.edit("minutes = 30", "minutes = 0.02");
+    shop
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unpaid_trade_is_closed_and_a_missed_payment_is_recorded() {
+    let (shop, simulator) = (quick_shop().await, simulator().await);
+    shop.edit(
+        "[close]",
+        r#"trades = '''select id as order_id, 'wechat' as gateway, 'trade-' || id as trade_no from "Order" where id in (:orders)'''
+           [payment]
+           set = '''"orderStatus" = 'PAID', "paidAt" = :paid_at, details = jsonb_build_object('id', :transaction_id)'''
+           [close]"#,
+    );
+    simulator.ledger().open("trade-1", 1999, "CNY");
+    simulator.ledger().open("trade-2", 1999, "CNY");
+    assert!(simulator.ledger().pay("trade-2"));
+    let process = shop.start(wechat_environment(&simulator)).await;
+
+    shop.place(1).await;
+    shop.place(2).await;
+
+    shop.until_state("EXPIRED PAID 98").await;
+    assert_eq!(simulator.ledger().trade("trade-1").unwrap().state, State::Closed);
+    let recorded = shop.texts(r#"select details ->> 'id' from "Order" where "paidAt" is not null"#).await.pop();
+    assert_eq!(recorded, simulator.ledger().trade("trade-2").unwrap().transaction_id);
+    process.stop().await;
+    shop.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_watch_changes_nothing_until_overdue_goes_live() {
+    let shop = quick_shop().await;
+    assert!(shop.command(&["watch", "start"]).output().await.unwrap().status.success());
+    let process = shop.start(Vec::new()).await;
+
+    shop.place(1).await;
+    shop.until_exists("watched_orders where decision = 'close'").await;
+
+    let report = WatchReport::of(shop.command(&["watch"])).await;
+    assert!(report.has("would_close", &["1"]), "{report:#?}");
+    assert_eq!(shop.state().await, "UNPAID 98");
+
+    let switch = shop.command(&["go-live", "--force"]).output().await.unwrap();
+    assert!(switch.status.success(), "{switch:?}");
+    shop.until_state("EXPIRED 100").await;
+    process.stop().await;
+    shop.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_waiting_order_gets_its_reminder() {
+    let shop = Shop::empty(World::new().await).await;
+    let foreign = shop.world.foreign().await;
+    foreign.subscribe("listener", "order.expiring").await;
+    let process = shop.start(vec![("OVERDUE_REMIND_BEFORE", "1798s".to_owned())]).await;
+
+    shop.place(1).await;
+
+    foreign.queue_holds("listener", 1).await;
+    process.stop().await;
+    shop.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn orders_wait_for_a_migration_and_doctor_names_a_column_that_it_removed() {
+    let shop = quick_shop().await;
+    let process = shop.start(Vec::new()).await;
+    let mut migration = shop.execute("begin; alter table order_log rename note to remark").await;
+
+    shop.place(1).await;
+    process.says("lock timeout").await;
+    run(&mut migration, r#"alter table "Order" alter total type numeric(20, 2); commit"#).await;
+
+    let doctor = String::from_utf8(shop.command(&["doctor"]).output().await.unwrap().stdout).unwrap();
+    assert!(doctor.contains("line 21") && doctor.contains("note"), "{doctor}");
+    assert_eq!(shop.state().await, "UNPAID 98");
+
+    shop.execute("alter table order_log rename remark to note").await;
+    shop.until_state("EXPIRED 100").await;
+    process.stop().await;
+    shop.finish().await;
+}

@@ -1,0 +1,48 @@
+//! Search paths, and migrations of the shop.
+
+use crate::shop::{Shop, close, hook};
+
+#[tokio::test]
+async fn triggers_find_the_tables_of_the_shop_and_not_those_of_overdue() {
+    let mut shop = Shop::open().await;
+    shop.execute(&hook(r#"insert into order_log ("orderId") values (0); insert into trail values (1)"#)).await;
+    shop.execute(
+        "create schema audit; create table audit.trail (n int);
+         create trigger hook after update on inventory for each row execute function hook()",
+    )
+    .await;
+    let error = close(&*shop.connector(), &["1"]).await.unwrap_err();
+    assert!(error.text.contains("\"trail\"") && error.text.contains("search_path"), "{error}");
+
+    shop.url = shop.world.database_url_in("public,audit");
+    shop.close(&["1"]).await;
+
+    shop.url = shop.world.database_url.clone();
+    let owner = shop.user();
+    shop.execute(&format!(
+        r#"create role {owner}; alter role {owner} set search_path = audit; alter table "Order" owner to {owner}"#
+    ))
+    .await;
+    shop.close(&["2"]).await;
+
+    assert_eq!(shop.texts("select count(*) from audit.trail").await, ["2"]);
+    shop.finish().await;
+}
+
+#[tokio::test]
+async fn an_open_connection_keeps_working_after_columns_change_their_types() {
+    let shop = Shop::open().await;
+    let connector = shop.connector();
+    close(&*connector, &["1"]).await.unwrap();
+
+    shop.execute(
+        r#"alter table "Order" alter id type integer, alter "orderStatus" type text, alter "placedAt" type timestamp,
+               alter total type float8, drop "paidAt";
+           alter table "OrderLine" alter quantity type numeric, alter "skuId" type bigint"#,
+    )
+    .await;
+
+    close(&*connector, &["2", "3"]).await.unwrap();
+    assert_eq!(shop.state().await, "EXPIRED EXPIRED EXPIRED 100");
+    shop.finish().await;
+}

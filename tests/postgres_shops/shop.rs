@@ -1,0 +1,191 @@
+//! A small shop in the schema `Shop` of Overdue's own database.
+
+use std::sync::Arc;
+
+use connector::{Connector, ConnectorError, OrderLookup, Outcome, Report, TableOrder};
+use order::OrderId;
+use postgres::PostgresUrl;
+use shop_file::ShopFile;
+use sqlx::{AssertSqlSafe, Connection as _, PgConnection, Row as _};
+use tempfile::NamedTempFile;
+use tests::{Process, World, eventually};
+use tokio::process::Command;
+use url::Url;
+
+pub(crate) struct Shop {
+    pub(crate) world: World,
+    /// URL by which Overdue reaches the shop's tables.
+    pub(crate) url: String,
+    file: NamedTempFile,
+}
+
+impl Shop {
+    /// Opens a shop with the unpaid orders 1 to 3, for tests without a process.
+    pub(crate) async fn open() -> Self {
+        let shop = Self::empty(World::without_broker().await).await;
+        for id in 1..=3 {
+            shop.place(id).await;
+        }
+        shop
+    }
+
+    pub(crate) async fn empty(world: World) -> Self {
+        let shop = Self { url: world.database_url.clone(), world, file: NamedTempFile::new().unwrap() };
+        shop.execute(concat!("create schema \"Shop\";", include_str!("shop.sql"))).await;
+        shop.write_file(include_str!("shop.toml"));
+        shop
+    }
+
+    pub(crate) async fn finish(self) {
+        let user = self.user();
+        if self.world.number(&format!("select count(*) from pg_roles where rolname = '{user}'")).await > 0 {
+            self.execute(&format!("drop owned by {user} cascade; drop role {user}")).await;
+        }
+        self.world.close().await;
+    }
+
+    pub(crate) fn user(&self) -> String {
+        format!("shop_user{}", self.file.path().file_name().unwrap().display()).replace('.', "_").to_lowercase()
+    }
+
+    /// Lets Overdue log in as a new user without privileges.
+    pub(crate) async fn use_new_user(&mut self) {
+        self.execute(&format!("create role {} login password 'secret'", self.user())).await;
+
+        let mut url = Url::parse(&self.url).unwrap();
+        url.set_username(&self.user()).unwrap();
+        url.set_password(Some("secret")).unwrap();
+        self.url = url.into();
+    }
+
+    /// Places an order for two pieces of SKU 1.
+    pub(crate) async fn place(&self, id: u32) {
+        self.execute(&format!(
+            r#"insert into "Order" (id) values ({id});
+               insert into "OrderLine" values ({id}, 1, 2);
+               update inventory set stock = stock - 2 where "skuId" = 1"#
+        ))
+        .await;
+    }
+
+    /// Runs statements as the shop. A transaction that they start remains open on the returned connection.
+    pub(crate) async fn execute(&self, statements: &str) -> PgConnection {
+        let mut connection = PgConnection::connect(&self.world.database_url).await.unwrap();
+        run(&mut connection, &format!("set search_path = \"Shop\"; {statements}")).await;
+        connection
+    }
+
+    pub(crate) async fn texts(&self, query: &str) -> Vec<String> {
+        run(&mut self.execute("").await, query).await
+    }
+
+    /// Returns the status of each order, and then the stock of SKU 1.
+    pub(crate) async fn state(&self) -> String {
+        let queries = r#"select "orderStatus" from "Order" order by id; select stock from inventory where "skuId" = 1"#;
+        self.texts(queries).await.join(" ")
+    }
+
+    pub(crate) async fn until_state(&self, expected: &str) {
+        eventually(expected, async || self.state().await == expected).await;
+    }
+
+    /// Waits until `rows`, which is a query after `from`, finds a row among Overdue's tables or in the catalog.
+    pub(crate) async fn until_exists(&self, rows: &str) {
+        eventually(rows, async || self.world.number(&format!("select count(*) from {rows}")).await > 0).await;
+    }
+
+    pub(crate) fn edit(&self, from: &str, to: &str) {
+        assert!(self.file_text().contains(from), "{from}");
+        self.write_file(&self.file_text().replace(from, to));
+    }
+
+    pub(crate) fn append(&self, text: &str) {
+        self.write_file(&(self.file_text() + text + "\n"));
+    }
+
+    /// Adds a step that runs once per order.
+    pub(crate) fn add_change(&self, change: &str) {
+        self.append(&format!("[[close.step]]\nmust_change = [{change:?}]"));
+    }
+
+    pub(crate) fn write_file(&self, text: &str) {
+        std::fs::write(&self.file, text).unwrap();
+    }
+
+    fn file_text(&self) -> String {
+        std::fs::read_to_string(&self.file).unwrap()
+    }
+
+    pub(crate) fn parsed_url(&self) -> PostgresUrl {
+        PostgresUrl::parse(&self.url.as_str().into()).unwrap()
+    }
+
+    pub(crate) fn connector(&self) -> Arc<dyn Connector> {
+        postgres::connector(ShopFile::parse("shop.toml", &self.file_text()).unwrap(), self.parsed_url(), None)
+    }
+
+    pub(crate) async fn check(&self) -> Report {
+        self.connector().check(&[], &[]).await.unwrap()
+    }
+
+    pub(crate) async fn close(&self, ids: &[&str]) -> Vec<Outcome> {
+        close(&*self.connector(), ids).await.unwrap()
+    }
+
+    pub(crate) fn command(&self, arguments: &[&str]) -> Command {
+        let mut command = self.world.command(arguments);
+        command.env("OVERDUE_SHOP_FILE", self.file.path()).env("OVERDUE_SHOP_DATABASE_URL", &self.url);
+        command
+    }
+
+    /// Starts Overdue, and waits until it searches for orders.
+    pub(crate) async fn start(&self, settings: Vec<(&str, String)>) -> Process {
+        let mut command = self.command(&["run"]);
+        command.envs(settings);
+
+        let process = self.world.start_command(command);
+        self.until_exists("order_book where searched_to is not null").await;
+        process
+    }
+}
+
+/// Runs statements, and returns the first column of all their rows.
+pub(crate) async fn run(connection: &mut PgConnection, statements: &str) -> Vec<String> {
+    let rows = sqlx::raw_sql(AssertSqlSafe(statements)).fetch_all(connection).await.unwrap();
+    rows.iter().map(|row| row.get_unchecked(0)).collect()
+}
+
+pub(crate) fn id(text: &str) -> OrderId {
+    OrderId::new(text).unwrap()
+}
+
+pub(crate) async fn load(connector: &dyn Connector, order: &str) -> TableOrder {
+    match connector.load(&[id(order)]).await.unwrap().1.remove(&id(order)) {
+        Some(OrderLookup::Order(order)) => order,
+        other => panic!("{order}: {other:?}"),
+    }
+}
+
+pub(crate) async fn close(connector: &dyn Connector, ids: &[&str]) -> Result<Vec<Outcome>, ConnectorError> {
+    let mut orders = Vec::new();
+    for order in ids {
+        orders.push((id(order), load(connector, order).await.revision));
+    }
+
+    let (_, verdicts) = connector.close(&orders).await?;
+    Ok(orders.iter().map(|(id, _)| verdicts[id].clone().unwrap()).collect())
+}
+
+pub(crate) fn faults(report: &Report) -> String {
+    report.faults().map(|finding| format!("{finding}\n")).collect()
+}
+
+/// Returns faults and notes.
+pub(crate) fn findings(report: &Report) -> String {
+    report.findings.iter().map(|(_, finding)| format!("{finding}\n")).collect()
+}
+
+/// Returns the statement that creates the trigger function `hook`.
+pub(crate) fn hook(body: &str) -> String {
+    format!("create function hook() returns trigger language plpgsql as $$ begin {body}; return null; end $$;")
+}
