@@ -115,8 +115,8 @@ test-rabbitmq-4: ## same as `make test-servers DEBIAN=trixie`
 bench: ## measure speed beside the limits of the servers; table, JSON and plots in bench/results/
 	@$(BENCH)
 
-bench-more: ## measure slow parts: hot SKU, paid orders, partitions, old orders, backlog, gateway, scale, orders in MariaDB
-	@$(BENCH) --only relay,hot,paid,partitioned,pruning,backlog,gateway,scale,shop-burst,shop-odd,shop-customers,shop-compare --out bench/results/more
+bench-more: ## measure slow parts: hot SKU, paid orders, partitions, old orders, backlog, gateway, scale, shop files
+	@$(BENCH) --only relay,hot,paid,partitioned,pruning,backlog,gateway,scale,shop-burst,shop-odd,shop-customers,shop-compare,shop-postgres --out bench/results/more
 
 bench-alternatives: ## measure other ways to close orders, and caches (half an hour; installs redis-server)
 	@$(BENCH) --only alternatives,hops,reads --out bench/results/alternatives

@@ -91,18 +91,18 @@ pub(crate) fn goals(measurements: &[Measurement]) -> Vec<Goal> {
     if let Some(burst) = of("mall_unindexed_burst") {
         goals.push(Goal::at_least(150.0, "mall without an index: burst, orders per second", burst.rate()));
     }
-    for shop in ["mall", "litemall"] {
+    for (shop, server) in [("mall", "MariaDB"), ("litemall", "MariaDB"), ("shop", "PostgreSQL")] {
         if let Some(burst) = of(&format!("{shop}_burst")) {
-            goals.push(Goal::at_least(0.6, &format!("{shop} in MariaDB: burst, of the loop"), burst.ratio()));
+            goals.push(Goal::at_least(0.6, &format!("{shop} in {server}: burst, of the loop"), burst.ratio()));
         }
         if let Some(odd) = of(&format!("{shop}_odd")) {
-            let what = format!("{shop} in MariaDB: lateness p99 at 100 orders a second, ms");
+            let what = format!("{shop} in {server}: lateness p99 at 100 orders a second, ms");
             goals.push(Goal::at_most(100.0, &what, p99(odd)));
         }
         if let Some(customers) = of(&format!("{shop}_customers")) {
-            let what = format!("{shop} in MariaDB: customers' p99 while orders close, of that without");
+            let what = format!("{shop} in {server}: customers' p99 while orders close, of that without");
             goals.push(Goal::at_most(1.5, &what, customers.more(shops::SLOWER)));
-            let what = format!("{shop} in MariaDB: customers' deadlocks while orders close, above those without");
+            let what = format!("{shop} in {server}: customers' deadlocks while orders close, above those without");
             goals.push(Goal::at_most(0.0, &what, customers.more(shops::DEADLOCKS)));
         }
     }

@@ -128,18 +128,28 @@ enum Part {
     ShopCustomers,
     /// `overdue shop compare` in a large shop (more)
     ShopCompare,
+    /// Orders in a shop's own PostgreSQL, due at one instant and at arbitrary times (more)
+    ShopPostgres,
 }
 
 impl Part {
     /// Whether it runs without being named.
     fn is_usual(self) -> bool {
         use Part::{Alternatives, Anatomy, Backlog, Gateway, Hops, Hot, Paid, Partitioned, Reads, Relay, Scale};
-        use Part::{Pruning, ShopBurst, ShopCompare, ShopCustomers, ShopOdd};
+        use Part::{Pruning, ShopBurst, ShopCompare, ShopCustomers, ShopOdd, ShopPostgres};
         let on_demand = matches!(self, Relay | Hot | Paid | Partitioned | Backlog | Gateway | Scale | Anatomy);
         !on_demand
             && !matches!(
                 self,
-                Pruning | Hops | Alternatives | Reads | ShopBurst | ShopOdd | ShopCustomers | ShopCompare
+                Pruning
+                    | Hops
+                    | Alternatives
+                    | Reads
+                    | ShopBurst
+                    | ShopOdd
+                    | ShopCustomers
+                    | ShopCompare
+                    | ShopPostgres
             )
     }
 }
@@ -362,6 +372,9 @@ async fn measure(part: Part, sizes: &Sizes, servers: &Servers, calibration: &Cal
         Part::ShopOdd => return shops::odd(servers, calibration, sizes.shop_runs, sizes.steady_s).await,
         Part::ShopCustomers => {
             return shops::customers(servers, calibration, sizes.shop_runs, sizes.steady_s).await;
+        }
+        Part::ShopPostgres => {
+            return shops::postgres::measure(servers, calibration, sizes.shop_runs, sizes.steady_s).await;
         }
         Part::ShopCompare => return shops::comparisons(calibration, sizes.shop_runs).await,
         Part::Anatomy => return anatomy::measure(servers, sizes.scale, runs).await,

@@ -53,7 +53,7 @@ pub(super) async fn measure(servers: &Servers, shop: &BenchShop, seconds: u32) -
     let zero = deadline(&stage, LEAD_S).await?;
     let begin = zero - AHEAD;
     shop.renew(&format!("{} + interval {} second", sql_time(zero), due_second(closing))).await?;
-    let watched = start(&stage, shop).await?;
+    let watched = start(&stage, &shop.environment()).await?;
     let processes = watched.processes.iter().map(Process::id).chain(servers.processes()?).collect::<Vec<_>>();
     let background = Background::of(&processes).context("giving the shop's server cores of its own")?;
     found(&stage, WAITING, begin).await?;

@@ -1,10 +1,12 @@
-//! Orders in a shop's own MariaDB: how fast they close, and what customers notice of it.
+//! Orders in a shop's own MariaDB: how fast they close, and what customers notice of it. `postgres` measures a shop
+//! in PostgreSQL.
 
 mod bench_shop;
 mod busy_shop;
 mod closing_loop;
 mod compare;
 mod customers;
+pub(crate) mod postgres;
 mod setup;
 mod shop_sql;
 
@@ -17,7 +19,7 @@ use self::busy_shop::CLOSED_PER_SECOND;
 pub(crate) use self::busy_shop::{DEADLOCKS, SLOWER};
 use self::closing_loop::ClosingLoop;
 use self::customers::Customers;
-use self::setup::{LEAD_S, deadline, found, start};
+use self::setup::{LEAD_S, close_burst, deadline, start};
 use self::shop_sql::{LITEMALL, MALL, ShopSql, WAITING};
 use crate::calibration::Calibration;
 use crate::results::{Measurement, Run};
@@ -94,13 +96,7 @@ async fn burst(servers: &Servers, shop: &BenchShop) -> Result<Run> {
     let stage = Stage::set(servers).await;
     let deadline = deadline(&stage, LEAD_S).await?;
     shop.renew(&sql_time(deadline)).await?;
-    let watched = start(&stage, shop).await?;
-    found(&stage, WAITING, deadline).await?;
-    let done = stage.settled(&watched, WAITING.into()).await?;
-    let rate = f64::from(WAITING) / (done - deadline).as_seconds_f64();
-    let mut run = Run { rate: Some(rate), cpu: Some(stage.used(&watched)?), ..Run::default() };
-    run.lateness = Some(stage.lateness("").await?);
-    stage.close(Some(watched)).await?;
+    let mut run = close_burst(stage, &shop.environment(), deadline).await?;
     shop.check_closed().await?;
     run.limit = Some(limit(shop).await?);
     Ok(run)
@@ -120,7 +116,7 @@ async fn limit(shop: &BenchShop) -> Result<f64> {
 async fn flow(servers: &Servers, shop: &BenchShop, seconds: u32) -> Result<Run> {
     // The last run has closed all orders.
     let stage = Stage::set(servers).await;
-    let watched = start(&stage, shop).await?;
+    let watched = start(&stage, &shop.environment()).await?;
     stage.until("Overdue searches for orders", "select count(searched_to) from order_book", 1).await;
     let due = "utc_timestamp() + interval 3 + floor(28 * rand()) second";
     let visits = Customers { per_second: 100, seconds, due }.order(shop).await?;

@@ -1,0 +1,89 @@
+//! Orders in a shop's own PostgreSQL database, on the server that Overdue uses too.
+
+mod tables;
+
+use std::time::Duration;
+
+use anyhow::Result;
+use tests::{World, repository};
+
+use super::setup::{LEAD_S, close_burst, deadline, start};
+use super::shop_sql::WAITING;
+use crate::calibration::Calibration;
+use crate::results::{Measurement, Run};
+use crate::servers::Servers;
+use crate::stage::Stage;
+
+/// Trigger as many shops have one. It prevents batching.
+const TRIGGER: &str = "
+    create function shop.touch() returns trigger language plpgsql as 'begin new.updated_at = now(); return new; end';
+    create trigger touch before update on shop.orders for each row execute function shop.touch()";
+
+/// Measures a burst and a steady flow, in a shop without a trigger and in one with a trigger.
+pub(crate) async fn measure(
+    servers: &Servers,
+    calibration: &Calibration,
+    runs: usize,
+    seconds: u32,
+) -> Result<Vec<Measurement>> {
+    let mut measured = Vec::new();
+
+    for (name, additions) in [("shop", ""), ("shop_unbatched", TRIGGER)] {
+        let shop = World::without_broker().await;
+        shop.execute(&[include_str!("fill.sql"), additions].concat()).await;
+        shop.execute("vacuum analyze").await;
+
+        measured.push(Measurement {
+            name: format!("{name}_burst"),
+            what: format!("{name} in PostgreSQL: {WAITING} orders due at one instant"),
+            beside: "the same statements in a loop that knows all rows",
+            runs: calibration.repeat(runs, async || burst(servers, &shop).await).await?,
+        });
+        measured.push(Measurement {
+            name: format!("{name}_odd"),
+            what: format!("{name} in PostgreSQL: 100 orders/s for {seconds} s, due after 3 to 30 s"),
+            beside: "",
+            runs: calibration.repeat(runs, async || flow(servers, &shop, seconds).await).await?,
+        });
+        shop.close().await;
+    }
+    Ok(measured)
+}
+
+async fn burst(servers: &Servers, shop: &World) -> Result<Run> {
+    let stage = Stage::set(servers).await;
+    let deadline = deadline(&stage, LEAD_S).await?;
+
+    tables::renew(&shop.pool, deadline).await?;
+    let mut run = close_burst(stage, &environment(shop), deadline).await?;
+    tables::check_closed(&shop.pool).await?;
+
+    tables::renew(&shop.pool, deadline).await?;
+    run.limit = Some(tables::close_in_loop(&shop.pool).await?);
+    tables::check_closed(&shop.pool).await?;
+    Ok(run)
+}
+
+async fn flow(servers: &Servers, shop: &World, seconds: u32) -> Result<Run> {
+    let stage = Stage::set(servers).await;
+    let watched = start(&stage, &environment(shop)).await?;
+    stage.until("Overdue searches for orders", "select count(searched_to) from order_book", 1).await;
+
+    let orders = 100 * seconds;
+    let mut customers = tokio::time::interval(Duration::from_millis(10));
+    for _ in 0..orders {
+        customers.tick().await;
+        tables::check_out(&shop.pool).await?;
+    }
+
+    stage.settled(&watched, orders.into()).await?;
+    let run = Run { lateness: Some(stage.lateness("").await?), ..Run::default() };
+    stage.close(Some(watched)).await?;
+    tables::check_closed(&shop.pool).await?;
+    Ok(run)
+}
+
+fn environment(shop: &World) -> [(&'static str, String); 2] {
+    let file = repository().join("bench/src/shops/postgres/shop.toml");
+    [("OVERDUE_SHOP_FILE", file.display().to_string()), ("OVERDUE_SHOP_DATABASE_URL", shop.database_url.clone())]
+}

@@ -1,0 +1,75 @@
+//! Changes that the bench makes as the shop, and the loop beside which Overdue is measured.
+
+use std::time::Instant;
+
+use anyhow::{Result, ensure};
+use sqlx::{PgPool, query, query_as, query_scalar};
+use time::OffsetDateTime;
+
+use crate::shops::shop_sql::{ORDERS, WAITING};
+
+/// Lines per transaction of the loop: those of 32 orders, as in Overdue.
+const TRANSACTION_LINES: usize = 64;
+
+/// Lets the orders of a burst wait until this deadline, with their stock.
+pub(super) async fn renew(pool: &PgPool, deadline: OffsetDateTime) -> Result<()> {
+    let statement = "
+        with placed as (update shop.orders set status = 'unpaid', placed_at = $2 - interval '1 minute' where id > $1)
+        update shop.stock set allocated = taken.quantity
+        from (select sku, sum(quantity) as quantity from shop.lines where order_id > $1 group by 1) taken
+        where id = taken.sku";
+    query(statement).bind(i64::from(ORDERS - WAITING)).bind(deadline).execute(pool).await?;
+
+    sqlx::raw_sql("vacuum analyze shop.orders, shop.stock").execute(pool).await?;
+    Ok(())
+}
+
+/// Adds an order with two lines that is due after 3 to 30 seconds.
+pub(super) async fn check_out(pool: &PgPool) -> Result<()> {
+    let statement = "
+        with placed as (
+            insert into shop.orders (status, placed_at)
+            values ('unpaid', now() - interval '57 seconds' + random() * interval '27 seconds') returning id
+        ), taken as (update shop.stock set allocated = allocated + 1 where id in ($1, $1 + 500) returning id)
+        insert into shop.lines (order_id, sku, quantity) select placed.id, taken.id, 1 from placed, taken";
+
+    query(statement).bind(fastrand::i32(1..=500)).execute(pool).await?;
+    Ok(())
+}
+
+/// Closes the waiting orders with the file's statements, prepared and with all rows known. Returns orders per second.
+pub(super) async fn close_in_loop(pool: &PgPool) -> Result<f64> {
+    let select = "select order_id, sku, quantity from shop.lines l join shop.orders o on o.id = l.order_id
+                  where status = 'unpaid' order by 1, 2";
+    let lines: Vec<(i64, i32, i32)> = query_as(select).fetch_all(pool).await?;
+    let started = Instant::now();
+
+    for lines in lines.chunks(TRANSACTION_LINES) {
+        let ids: Vec<i64> = lines.iter().step_by(2).map(|(order, ..)| *order).collect();
+        let mut transaction = pool.begin().await?;
+
+        let close =
+            "update shop.orders set status = 'expired', updated_at = now() where id = any($1) and status = 'unpaid'";
+        query(close).bind(&ids).execute(&mut *transaction).await?;
+        for (_, sku, quantity) in lines {
+            let release = "update shop.stock set allocated = allocated - $1 where id = $2";
+            query(release).bind(quantity).bind(sku).execute(&mut *transaction).await?;
+        }
+        for id in ids {
+            let log = "insert into shop.history (order_id, note) values ($1, 'expired')";
+            query(log).bind(id).execute(&mut *transaction).await?;
+        }
+
+        transaction.commit().await?;
+    }
+    Ok(f64::from(WAITING) / started.elapsed().as_secs_f64())
+}
+
+/// Fails unless all orders are closed, with their stock.
+pub(super) async fn check_closed(pool: &PgPool) -> Result<()> {
+    let select = "select (select count(*) from shop.orders where status = 'unpaid') + sum(allocated) from shop.stock";
+    let left: i64 = query_scalar(select).fetch_one(pool).await?;
+
+    ensure!(left == 0, "orders or stock are left: {left}");
+    Ok(())
+}
