@@ -29,7 +29,7 @@ async fn a_waiting_order_gets_its_reminder_and_one_that_the_shop_has_marked_as_p
 
     let mut refused = shop.run(&world, &[("OVERDUE_LATE_PAYMENTS", "accept")]);
     assert_eq!(refused.ended().await.code(), Some(2));
-    refused.says("cannot be accepted for orders in MySQL").await;
+    refused.says("cannot be accepted for orders of a shop file").await;
     assert_eq!(world.overdue(&["late-payments", "accept"]).await.status.code(), Some(2));
     world.close().await;
 }

@@ -71,7 +71,7 @@ pub(crate) enum Command {
     /// List, change or verify the payment gateways that all processes share
     #[command(subcommand)]
     Gateway(gateway::Args),
-    /// Create and test a shop file for MySQL or MariaDB, verify the shop's order service, or reset the registered
+    /// Create and test a shop file, verify the shop's order service, or reset the registered
     /// location of orders
     #[command(subcommand, visible_alias = "book")]
     Shop(Box<shop::Args>),

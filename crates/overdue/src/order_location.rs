@@ -22,7 +22,7 @@ pub(crate) enum OrderLocation {
     Database,
     /// A service of the shop.
     ShopService(Arc<ShopService>),
-    /// A MySQL or MariaDB database of the shop. The second part is the shop's service that records payments, if the
+    /// A database of the shop. The second part is the shop's service that records payments, if the
     /// shop file names one.
     ShopTables(Arc<dyn Connector>, Option<Arc<ShopService>>),
 }
@@ -152,12 +152,12 @@ fn shop_service(
     Ok(Some(Arc::new(service.rereading(reread))))
 }
 
-/// Fails if late payments are to be accepted although the orders are in the shop's MySQL tables.
+/// Fails if late payments are to be accepted although the orders are in the shop's tables.
 pub(crate) fn check_late_payments(location: &store::OrderLocation, treatment: LatePayments) -> Result<(), Failure> {
     match (location, treatment) {
         (store::OrderLocation::ShopTables(_), LatePayments::Accept) => Err(Failure::settings(
-            "late payments cannot be accepted for orders in MySQL, because only the shop itself can undo a \
-             close: unset OVERDUE_LATE_PAYMENTS, and see docs/mysql.md#payments",
+            "late payments cannot be accepted for orders of a shop file, because only the shop itself can undo a \
+             close: unset OVERDUE_LATE_PAYMENTS, and see docs/shop-file.md#payments",
         )),
         _ => Ok(()),
     }

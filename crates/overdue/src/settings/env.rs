@@ -140,7 +140,7 @@ variables! {
 
 // Orders in the shop
 variables! {
-    /// File that describes orders in the shop's own MySQL or MariaDB, and how to close them (docs/mysql.md).
+    /// File that describes orders in the shop's own database, and how to close them (docs/shop-file.md).
     OVERDUE_SHOP_FILE,
     /// URL of the service that stores all orders and implements the contract `orders/1` (docs/order-service.md).
     OVERDUE_SHOP_URL,
@@ -158,7 +158,8 @@ variables! {
     OVERDUE_SHOP_CALL_TIMEOUT,
     /// Maximum number of concurrent calls to the shop's service, per process.
     OVERDUE_SHOP_CALLS_IN_FLIGHT_MAX,
-    /// URL of the shop's database, instead of that in its file: `mysql://user:password@host:3306/database`.
+    /// URL of the shop's database, instead of that in its file: `mysql://user:password@host:3306/database`
+    /// or `postgres://…`.
     OVERDUE_SHOP_DATABASE_URL,
     /// File with the URL of the shop's database.
     OVERDUE_SHOP_DATABASE_URL_FILE,

@@ -1,4 +1,4 @@
-//! TOML of a shop file as it is written, with the place of each statement for error messages. `docs/mysql.md` describes
+//! TOML of a shop file as it is written, with the place of each statement for error messages. `docs/shop-file.md` describes
 //! the keys; `ShopFile::parse` checks the values.
 
 use std::fmt;

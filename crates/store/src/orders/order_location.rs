@@ -55,7 +55,9 @@ impl OrderLocation {
         match self {
             Self::Database => "OVERDUE_SHOP_URL or OVERDUE_SHOP_FILE is set here: unset it",
             Self::ShopService => "OVERDUE_SHOP_URL is not set here: set it, with OVERDUE_SHOP_SECRET",
-            Self::ShopTables(_) => "OVERDUE_SHOP_FILE is not set to a file for this table: correct it",
+            Self::ShopTables(_) => {
+                "OVERDUE_SHOP_FILE is not set to a file for this table: correct it, or give each order table its own deployment (docs/shop-file.md#limits)"
+            }
         }
     }
 }

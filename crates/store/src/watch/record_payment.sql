@@ -34,7 +34,7 @@ set gateway = $2, trade_no = $3, transaction_id = $4, paid_at = $5, amount_minor
             limit 1) facts,
         lateral (
             select case reason
-                when 'missed_by_shop' then 'the shop has missed the payment, and its file has no way to record it (docs/mysql.md)'
+                when 'missed_by_shop' then 'the shop has missed the payment, and its file has no way to record it (docs/shop-file.md)'
                 when 'cancelled_by_shop' then 'the shop has ended the order without its payment: refund it, or correct `paid` in the shop file'
                 when 'other_payment' then coalesce('the order was marked as paid with another transaction, ' || left(other, 200),
                                                    'the order has no transaction, and its paid_at is earlier than this payment')

@@ -42,7 +42,7 @@ pub(super) async fn run(shop: &dyn Connector, options: &Options) -> Result<(), F
             let ids = escape(&remaining.iter().map(OrderId::as_str).collect::<Vec<_>>().join(", "));
             let waited = HumanDuration(Duration::from_secs(waited.as_secs()));
             print_to_stderr(format_args!(
-                "waiting for the shop's own timeout to close {ids}; do not cancel by hand ({waited} of {timeout})"
+                "waiting for the shop's own timeout to close {ids}; cancel by hand only if it has none ({waited} of {timeout})"
             ));
         }
     };

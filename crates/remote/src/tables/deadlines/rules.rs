@@ -1,5 +1,5 @@
 //! Decides when an order's time to pay starts: at the time that its row claims, or when Overdue first saw it. The
-//! result is never earlier than the claim. `docs/mysql.md` has the same rules as a table.
+//! result is never earlier than the claim. `docs/shop-file.md` has the same rules as a table.
 
 use connector::OrderTimes;
 use order::Deadline;
