@@ -1,5 +1,5 @@
 //! Data that each operation may read and write. A footprint may be too large, but never too small: for example, every
-//! word of a statement counts as a column that it reads, in each of its tables.
+//! unqualified word of a statement counts as a column that it reads, in each of its tables.
 
 use super::operation::Operation;
 use super::reason::Reason;
@@ -127,18 +127,19 @@ impl<'a> Footprint<'a> {
             let may_be_linked = own.writes == Writes::Rows && theirs.writes == Writes::Rows;
             let both_write = own.writes != Writes::Nothing && theirs.writes != Writes::Nothing;
 
-            may_be_linked || own.overlaps(theirs) && (both_write || self.sees(theirs) || other.sees(own))
+            may_be_linked || own.overlaps(theirs) && (both_write || self.sees(own, theirs) || other.sees(theirs, own))
         })?;
 
         Some(Reason::Conflict(self.statement.line, other.statement.line, access.table.name.clone()))
     }
 
-    /// Returns true if this operation may read data that an access to the same rows writes.
-    fn sees(&self, access: &Access<'_>) -> bool {
+    /// Returns true if `own` may read data that another access to the same rows writes.
+    fn sees(&self, own: &Access<'_>, access: &Access<'_>) -> bool {
         match &access.writes {
             Writes::Nothing => false,
             Writes::Columns(columns) => {
-                self.outline.reads_all_columns || columns.iter().any(|column| self.statement.mentions(column))
+                self.outline.reads_all_columns
+                    || columns.iter().any(|column| self.statement.may_name_column(own.table, column))
             }
             Writes::Rows => true,
         }

@@ -167,3 +167,13 @@ fn views_triggers_and_cascades_prevent_all_batching() {
         assert_eq!(plan, "(rows set change change verify)");
     }
 }
+
+#[test]
+fn a_qualified_column_counts_only_for_its_own_table() {
+    for (column, is_sequential) in [("i.worth", false), ("s.worth", true), ("worth", true)] {
+        let rows = format!(
+            "select order_id, sku, {column} as n from items i join skus s on s.id = sku where order_id in (:orders)"
+        );
+        assert_eq!(plan_with(&catalog(), &rows, &[RESTOCK]) == SEQUENTIAL, is_sequential, "{column}");
+    }
+}

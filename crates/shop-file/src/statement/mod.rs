@@ -118,6 +118,22 @@ impl Statement {
         self.names().any(|word| word.to_lowercase() == name)
     }
 
+    /// Returns true if this name occurs other than after the alias of a different table.
+    pub(crate) fn may_name_column(&self, table: &TableUse, name: &str) -> bool {
+        let is_other_alias = |alias: &str| {
+            alias.to_lowercase() != table.alias.to_lowercase() && self.tables().iter().any(|other| other.alias == alias)
+        };
+        let belongs_to_other = |position: usize| match &self.tokens[..position] {
+            [.., alias, period] => period.kind == Kind::Period && alias.name().is_some_and(is_other_alias),
+            _ => false,
+        };
+
+        let mut tokens = self.tokens.iter().enumerate();
+        tokens.any(|(position, token)| {
+            token.name().is_some_and(|word| word.to_lowercase() == name) && !belongs_to_other(position)
+        })
+    }
+
     pub(crate) fn uses_variables(&self) -> bool {
         self.syntax == Syntax::MySql && self.tokens.iter().any(|token| self.text[token.bytes.clone()].starts_with('@'))
     }

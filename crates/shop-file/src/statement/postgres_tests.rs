@@ -14,12 +14,15 @@ fn casts_slices_operators_and_quotes_are_not_parameters() {
             "a b c d e f g h i j",
         ),
         ("select $$:a;'$$, $q$ $$ :b $q$, :c, x$y$, :d, $$$$, :e", "c d e"),
-        (r"select '\', :a, E'\':b', :c, e'\\', U&'\0061:d', :e, E'\xc3\xa4', :f", "a c e f"),
-        ("select \":a\", \"x\"\":b\" /* /* :c */ :d */, :e --:f\n, 5 # :g --\r, :h, j->--:i\n:j", "e g h j"),
+        (r"select '\', :a, E'\':b', :c, e'\\', U&'\0061:d', :e, E'\u00e4', :f", "a c e f"),
+        ("select \":a\", \"x\"\":b\" /* /* :c */ :d */, :e --:f\n, 5 # :g --\r, :h", "e g h"),
     ] {
         assert_eq!(parse(text).parameters().collect::<Vec<_>>().join(" "), expected, "{text}");
     }
-    assert!(Statement::parse("select $1", 1, Syntax::Postgres).unwrap_err().contains("`$1`"));
+
+    for (text, expected) in [("select $1", "`$1`"), ("j->--:i\n:j", "space"), ("j||/* :k */:l", "space")] {
+        assert!(Statement::parse(text, 1, Syntax::Postgres).unwrap_err().contains(expected), "{text}");
+    }
 }
 
 #[test]
@@ -56,6 +59,7 @@ fn whole_rows_and_distinct_on_are_noticed() {
 
     assert!(outline("select to_jsonb(s) from skus s").reads_all_columns);
     assert!(outline("select to_jsonb(s.*) from skus s").reads_all_columns);
+    assert!(outline("select b from skus s (a, b)").reads_all_columns);
     assert!(outline("select distinct on (sku) sku from items").depends_on_row_set);
 }
 

@@ -81,6 +81,7 @@ impl Visitor for Collector<'_> {
                 table.alias = alias.as_ref().map_or(table.alias, |alias| alias.name.value.clone());
                 table.is_outermost = self.scopes.len() == usize::from(self.outline.action == Action::Select);
                 self.outline.tables.push(table);
+                self.outline.reads_all_columns |= alias.as_ref().is_some_and(|alias| !alias.columns.is_empty());
             }
             TableFactor::Table { name, .. } | TableFactor::Function { name, .. } => self.add_call(name, true),
             TableFactor::Derived { .. }

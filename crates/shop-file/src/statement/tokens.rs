@@ -58,6 +58,10 @@ pub(super) fn tokenize(text: &str, syntax: Syntax) -> Result<Vec<Token>, String>
         let mut bytes = offset(span.start)..offset(span.end);
         match &mut kind {
             Kind::Whitespace(_) => continue,
+            // The server would end the operator at the comment, and the tokenizer does not.
+            Kind::CustomBinaryOperator(operator) if operator.contains("--") || operator.contains("/*") => {
+                return Err(format!("put a space before the comment in `{operator}`"));
+            }
             Kind::LParen => depth += 1,
             Kind::RParen => depth = depth.checked_sub(1).ok_or("a closing parenthesis has no opening one")?,
             Kind::Word(Word { value, quote_style: Some(quote), .. }) => {
