@@ -51,6 +51,7 @@ async fn deferred_triggers_count_for_the_file_and_tables_of_overdue_do_not_count
 
     assert_eq!(comparison.result, Agreement::Same, "{comparison:#?}");
     assert!(comparison.diff.both.iter().any(|row| row.table == "audit.trail"));
+    assert!(comparison.evidence.not_verified.iter().all(|finding| finding.object != "audit.trail.id"));
     shop.finish().await;
 }
 

@@ -49,3 +49,24 @@ async fn orders_with_uuids_are_found_by_their_time() {
     assert_eq!(poll(&mut *feed).await, shop.texts(r#"select token from "Order" where id = 4"#).await);
     shop.finish().await;
 }
+
+#[tokio::test]
+async fn an_order_whose_checkout_commits_late_is_found_within_ten_polls() {
+    for column in ["id", "token"] {
+        let shop = Shop::open().await;
+        shop.edit("id = \"id\"", &format!("id = \"{column}\""));
+        shop.execute(r#"update "Order" set "orderStatus" = 'CART', "placedAt" = null"#).await;
+        let mut feed = shop.connector().new_orders(None).await.unwrap();
+        for _ in 0..9 {
+            poll(&mut *feed).await;
+        }
+
+        shop.execute(
+            r#"update "Order" set "orderStatus" = 'UNPAID', "placedAt" = now() - interval '25 s' where id = 2"#,
+        )
+        .await;
+
+        assert_eq!(poll(&mut *feed).await.len(), 1, "{column}");
+        shop.finish().await;
+    }
+}

@@ -57,8 +57,8 @@ pub struct Column {
     pub type_name: String,
     /// Rules of equality, for integers, strings and UUIDs.
     pub key_type: Option<KeyType>,
-    /// True if the server numbers new rows in this column.
-    pub is_auto_increment: bool,
+    /// True if the server fills this column of new rows with an ascending number or a UUID.
+    pub is_generated_id: bool,
     /// True if any update of the row may change it: a generated column, or an automatic timestamp.
     pub is_derived: bool,
 }

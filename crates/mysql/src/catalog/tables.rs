@@ -74,7 +74,7 @@ fn column(row: &Row) -> Column {
             name => INTEGERS.contains(&name).then_some(KeyType::Integer),
         },
         type_name,
-        is_auto_increment: extra.contains("auto_increment"),
+        is_generated_id: extra.contains("auto_increment"),
         is_derived: ["on update", "virtual", "stored", "persistent"].iter().any(|word| extra.contains(word)),
     }
 }

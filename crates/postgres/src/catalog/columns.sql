@@ -2,7 +2,8 @@ select a.attname as name, format_type(a.atttypid, -1) as type_name, a.attcollati
        a.attgenerated <> '' as is_derived,
        a.attidentity <> '' or exists (
            select from pg_attrdef d
-           where d.adrelid = t.oid and d.adnum = a.attnum and pg_get_expr(d.adbin, d.adrelid) like 'nextval(%'
-       ) as is_auto_increment
+           where d.adrelid = t.oid and d.adnum = a.attnum
+             and pg_get_expr(d.adbin, d.adrelid) ~ '^nextval[(]|^[a-z_.]*uuid[a-z0-9_]*[(][)]$'
+       ) as is_generated_id
 from target t join pg_attribute a on a.attrelid = t.oid and a.attnum > 0 and not a.attisdropped
 order by a.attnum

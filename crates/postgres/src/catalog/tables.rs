@@ -40,7 +40,7 @@ fn column(row: &Row) -> Column {
             _ => None,
         },
         type_name,
-        is_auto_increment: is_true(row, "is_auto_increment"),
+        is_generated_id: is_true(row, "is_generated_id"),
         is_derived: is_true(row, "is_derived"),
     }
 }

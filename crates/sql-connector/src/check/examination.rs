@@ -15,6 +15,8 @@ pub(super) struct Check<'a> {
     pub(super) report: Report,
     /// Rights that the statements need and the user lacks.
     pub(super) missing: Grants,
+    /// First error about a privilege. It may name an object that the grants do not cover, such as a function.
+    pub(super) denial: Option<String>,
     pub(super) coverage: Coverage,
 }
 
@@ -28,6 +30,14 @@ impl<'a> Check<'a> {
             report.note(None, &warning.problem, &warning.advice);
         }
 
-        Ok(Self { connection, file, catalog, report, missing: Grants::default(), coverage: Coverage::default() })
+        Ok(Self {
+            connection,
+            file,
+            catalog,
+            report,
+            missing: Grants::default(),
+            denial: None,
+            coverage: Coverage::default(),
+        })
     }
 }

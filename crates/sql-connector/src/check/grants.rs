@@ -7,7 +7,7 @@ use shop_file::{Action, Catalog, Statement, TableName};
 use crate::driver::{Connection, SqlError};
 
 /// Privileges by table, which `overdue shop check` prints as `grant` statements.
-#[derive(Debug, Default, PartialEq, Eq)]
+#[derive(Debug, Default)]
 pub(super) struct Grants(BTreeMap<TableName, BTreeSet<&'static str>>);
 
 impl Grants {

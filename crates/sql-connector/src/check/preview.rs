@@ -68,7 +68,7 @@ impl<'a> Preview<'a> {
     /// Returns a query for the rows of a plain `insert` whose keys the server has generated.
     fn select_generated(&self, dialect: &dyn Dialect, target: &TableUse, executed: &Executed) -> Option<Query> {
         let table = self.keyed(target)?;
-        let key = dialect.syntax().quoted(&table.columns.iter().find(|column| column.is_auto_increment)?.name);
+        let key = dialect.syntax().quoted(&table.columns.iter().find(|column| column.is_generated_id)?.name);
         let columns = select_list(dialect, table, &target.alias);
 
         let name = target.name.quoted(dialect.syntax());

@@ -4,7 +4,6 @@ use shop_file::{ORDER_ID, PAYMENT_PARAMETERS, Parameters, PaymentRecord, Row, Se
 use time::OffsetDateTime;
 
 use super::examination::Check;
-use super::grants::Grants;
 use crate::driver::{Cause, SqlError};
 use crate::orders::Columns;
 use crate::settle::local_time;
@@ -19,7 +18,7 @@ impl Check<'_> {
             Statement::parse(&format!("select 1 from {}", orders.table.text), orders.table.line, file.syntax);
         if let Ok(table_query) = table_query
             && self.prepare("table", &table_query).await?.is_none()
-            && self.missing == Grants::default()
+            && self.denial.is_none()
         {
             return Ok(());
         }
@@ -51,10 +50,10 @@ impl Check<'_> {
             let parameters = self.sample_payment(&order).await?;
             self.examine_settlement(payment, &order, &parameters).await?;
         }
-        if self.missing != Grants::default() {
+        if let Some(denial) = &self.denial {
             let account = self.connection.account().await?;
             let advice = format!("grant them: {}", self.missing.statements(self.connection).await?);
-            self.report.fault(None, format!("the user {} lacks rights", account.user), advice);
+            self.report.fault(None, format!("the user {} lacks rights: {denial}", account.user), advice);
         }
         Ok(())
     }
@@ -145,13 +144,14 @@ impl Check<'_> {
         let advice = match error.cause {
             Cause::Client => return Err(error),
             Cause::TablePrivilege if statement.action().is_some() => {
+                self.denial.get_or_insert(error.text);
                 self.missing.add(statement, &self.catalog);
                 return Ok(None);
             }
             Cause::TablePrivilege | Cause::OtherPrivilege | Cause::DatabaseAccess => "grant this privilege",
             // The types are known once `rows` works. Until then, the statement's privileges cannot be tested either.
             Cause::AmbiguousType if samples.is_none() => {
-                if self.missing != Grants::default() {
+                if self.denial.is_some() {
                     self.missing.add(statement, &self.catalog);
                 }
                 return Ok(None);

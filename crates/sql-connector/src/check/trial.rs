@@ -167,7 +167,7 @@ pub(crate) fn advice(error: &SqlError) -> &'static str {
         }
         (_, Cause::NoMatch) => "correct it; or, if that can be right, as for unlimited stock, use `may_change`",
         (_, Cause::FullRead) => "return the primary keys of these rows in `rows`, and change the rows by primary key",
-        (_, Cause::TablePrivilege | Cause::OtherPrivilege) => {
+        (_, Cause::TablePrivilege | Cause::OtherPrivilege | Cause::RowSecurity) => {
             "grant this privilege, which a trigger or default may need"
         }
         _ => "correct the statement",

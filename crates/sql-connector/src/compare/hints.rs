@@ -40,7 +40,7 @@ pub(super) fn hint(
     Some(match row.kind() {
         RowChangeKind::Deleted => format!("delete from {name} where {key}"),
         RowChangeKind::Added => {
-            let given = columns.iter().copied().filter(|&column| !table.columns[column].is_auto_increment);
+            let given = columns.iter().copied().filter(|&column| !table.columns[column].is_generated_id);
             let (names, values): (Vec<_>, Vec<_>) = given.map(|column| (column_name(column), value(column))).unzip();
             format!("insert into {name} ({}) values ({})", names.join(", "), values.join(", "))
         }

@@ -55,7 +55,7 @@ pub(super) fn pairs<'a>(by_file: &'a Changes, by_shop: &'a Changes, period: Peri
 
 /// Returns the number of columns in which two rows differ.
 fn distance(table: &Table, file: &RowDelta, shop: &RowDelta, period: Period) -> usize {
-    let columns = (0..table.columns.len()).filter(|&column| !table.columns[column].is_auto_increment);
+    let columns = (0..table.columns.len()).filter(|&column| !table.columns[column].is_generated_id);
     columns.filter(|&column| !period.is_equivalent(file.new_value(column), shop.new_value(column))).count()
 }
 
@@ -76,7 +76,7 @@ pub(super) struct Matcher<'a> {
 impl<'a> Matcher<'a> {
     pub(super) fn new(pairs: &[Pair<'a>], period: Period, dialect: &'a dyn Dialect, ignored: &'a [String]) -> Self {
         let generated = |pair: &Pair<'a>| {
-            let column = pair.table.columns.iter().position(|column| column.is_auto_increment)?;
+            let column = pair.table.columns.iter().position(|column| column.is_generated_id)?;
             Some((pair.name, pair.by_file?.new_value(column).zip(pair.by_shop?.new_value(column))?))
         };
         let old_rows = pairs.iter().filter_map(|pair| pair.by_shop?.before.as_ref());
@@ -145,7 +145,7 @@ impl<'a> Matcher<'a> {
         let refers_to_new_row = definition.name.to_lowercase().ends_with("id")
             && self.generated_ids.iter().any(|(table, ids)| *table != pair.name && Some(*ids) == file.zip(shop));
 
-        definition.is_auto_increment || refers_to_new_row || self.period.is_equivalent(file, shop)
+        definition.is_generated_id || refers_to_new_row || self.period.is_equivalent(file, shop)
     }
 
     fn is_random(&self, pair: &Pair<'_>, column: usize) -> bool {

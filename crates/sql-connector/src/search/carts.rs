@@ -1,4 +1,4 @@
-//! Finds rows that become orders after the poll by ID has passed them, as carts do at the checkout. It searches by
+//! Finds rows that become orders after the cursor has passed them, as carts do at the checkout. It searches by
 //! `created`, and only if an index makes that cheap. Otherwise the periodic reading of the table finds such rows.
 
 use std::collections::HashSet;
@@ -30,7 +30,7 @@ pub(super) struct Carts {
 }
 
 impl Carts {
-    /// Adds former carts to the `rows` that the poll by ID has found. `select_where` is the query up to its condition.
+    /// Adds former carts to the `rows` that the cursor has found. `select_where` is the query up to its condition.
     pub(super) async fn add_to(
         &mut self,
         rows: &mut Vec<Row>,

@@ -106,15 +106,17 @@ impl Database {
         let is_thorough = next.polls.is_multiple_of(RARELY);
         let rows = self.read_orders(async |connection, schema| {
             let select_where = select(schema);
-            let rows = match &mut next.cursor {
+            let mut rows = match &mut next.cursor {
                 Cursor::Ids { last, skipped } => {
-                    let mut rows = self.rows_by_id(connection, &select_where, (last, skipped), is_thorough).await?;
-                    next.is_full = rows.len() >= ORDERS_MAX;
-                    next.carts.add_to(&mut rows, connection, schema, select_where, is_thorough).await?;
-                    rows
+                    self.rows_by_id(connection, &select_where, (last, skipped), is_thorough).await?
                 }
-                Cursor::Times { last } => self.rows_by_time(connection, schema.columns, select_where, last).await?,
+                Cursor::Times { last } => {
+                    self.rows_by_time(connection, schema.columns, select_where.clone(), last).await?
+                }
             };
+            next.is_full = next.has_ids() && rows.len() >= ORDERS_MAX;
+
+            next.carts.add_to(&mut rows, connection, schema, select_where, is_thorough).await?;
             Ok((rows, now(connection).await?))
         });
         let (rows, now) = rows.await?;

@@ -14,7 +14,7 @@ impl Database {
         };
 
         let table = connection.table(table).await?;
-        Ok(table.column(&id.to_lowercase()).is_some_and(|column| column.is_auto_increment))
+        Ok(table.column(&id.to_lowercase()).is_some_and(|column| column.is_generated_id))
     }
 
     /// Reads the table of orders. Errors name its line in the file.
@@ -22,9 +22,10 @@ impl Database {
         &self,
         read: impl AsyncFnOnce(&mut Connection, Schema<'_>) -> Result<T, SqlError>,
     ) -> Result<T, SqlError> {
-        self.read_at_primary(read).await.map_err(|error| match error.kind {
+        let locate = |error: SqlError| match error.kind {
             ErrorKind::Unreachable => error,
             _ => error.at(&self.file, self.file.orders.table.line),
-        })
+        };
+        self.read_at_primary(async |connection, schema| read(connection, schema).await.map_err(locate)).await
     }
 }
