@@ -84,6 +84,6 @@ async fn flow(servers: &Servers, shop: &World, seconds: u32) -> Result<Run> {
 }
 
 fn environment(shop: &World) -> [(&'static str, String); 2] {
-    let file = repository().join("bench/src/shops/postgres/shop.toml");
+    let file = repository("bench/src/shops/postgres/shop.toml");
     [("OVERDUE_SHOP_FILE", file.display().to_string()), ("OVERDUE_SHOP_DATABASE_URL", shop.database_url.clone())]
 }
