@@ -26,7 +26,7 @@ $$;
 grant select on overdue_migrations to overdue_relay, overdue_worker, overdue_api, overdue_operator;
 
 -- Functions that statements and checks of tables call, for databases in which PUBLIC may not execute functions.
-grant execute on function overdue_event, overdue_is_id, overdue_items, overdue_order_id, overdue_refuse_copy
+grant execute on function overdue_event, overdue_is_id, overdue_items, overdue_order_id, overdue_refuse_copy, overdue_require_stock_written
     to overdue_worker, overdue_mirror, overdue_webhooks, overdue_operator;
 grant execute on function overdue_decide_payment, overdue_payment_rules, overdue_payment_outcome, overdue_joint_amount, overdue_next_recheck,
     overdue_transaction_key to overdue_worker, overdue_operator;

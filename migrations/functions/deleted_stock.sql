@@ -70,6 +70,7 @@ create or replace function overdue_return_freed_stock() returns bigint language 
 declare
     skus text[];
     quantities numeric[];
+    written text[];
 begin
     if not exists (select from freed_stock) then
         return 0;
@@ -86,9 +87,14 @@ begin
     left join overdue_needed(skus) n on n.sku_id = f.sku_id
     where s.reserved > coalesce(n.quantity, 0);
     perform from inventory s where s.sku_id = any(skus) order by s.sku_id for no key update;
-    update inventory s set available = s.available + f.quantity, reserved = s.reserved - f.quantity
-    from unnest(skus, quantities) as f (sku_id, quantity)
-    where s.sku_id = f.sku_id;
+    with moved as (
+        update inventory s set available = s.available + f.quantity, reserved = s.reserved - f.quantity
+        from unnest(skus, quantities) as f (sku_id, quantity)
+        where s.sku_id = f.sku_id
+        returning f.sku_id
+    )
+    select array_agg(sku_id) into written from moved;
+    perform overdue_require_stock_written(skus, written);
     return coalesce(cardinality(skus), 0);
 end
 $$;

@@ -55,6 +55,8 @@ declare
     is_reserved boolean;
     is_there boolean;
     taken numeric;
+    wanted text[];
+    written text[];
 begin
     if cardinality(locked) = 0 then
         return 0;
@@ -126,9 +128,17 @@ begin
             delete from unreserved_orders where order_id = o.id;
         end if;
     end loop;
-    update inventory s set available = greatest(s.available + f.available, 0), reserved = greatest(s.reserved + f.reserved, 0)
-    from unnest(skus, to_available, to_reserved) as f (sku_id, available, reserved)
-    where s.sku_id = f.sku_id and (f.available, f.reserved) <> (0, 0);
+    with changes as (
+        select * from unnest(skus, to_available, to_reserved) as f (sku_id, available, reserved) where (f.available, f.reserved) <> (0, 0)
+    ),
+    moved as (
+        update inventory s set available = greatest(s.available + f.available, 0), reserved = greatest(s.reserved + f.reserved, 0)
+        from changes f
+        where s.sku_id = f.sku_id
+        returning f.sku_id
+    )
+    select array(select sku_id from changes), array(select sku_id from moved) into wanted, written;
+    perform overdue_require_stock_written(wanted, written);
     return cardinality(locked);
 end
 $$;
@@ -136,12 +146,24 @@ $$;
 -- Makes the sold items of an order available again, except those that were missing.
 create or replace function overdue_return_sold(id text) returns void language plpgsql security definer as $$
 #variable_conflict use_variable
+declare
+    -- The rows are locked before the update begins, so that the trigger of a view gets their current values.
+    locked constant text[] := array(
+        select s.sku_id::text from inventory s
+        where s.sku_id in (select l.sku_id from order_items l where l.order_id = id and l.quantity > 0)
+        order by s.sku_id for no key update);
+    written text[];
 begin
-    update inventory s set available = s.available + i.quantity
-    from (select l.sku_id, sum(l.quantity) - coalesce(min(m.quantity), 0) as quantity
-          from order_items l left join missing_stock m on m.order_id = id and m.sku_id = l.sku_id
-          where l.order_id = id and l.quantity > 0 group by l.sku_id) i
-    where s.sku_id = i.sku_id;
+    with moved as (
+        update inventory s set available = s.available + i.quantity
+        from (select l.sku_id, sum(l.quantity) - coalesce(min(m.quantity), 0) as quantity
+              from order_items l left join missing_stock m on m.order_id = id and m.sku_id = l.sku_id
+              where l.order_id = id and l.quantity > 0 group by l.sku_id) i
+        where s.sku_id = i.sku_id
+        returning s.sku_id
+    )
+    select array_agg(sku_id::text) into written from moved;
+    perform overdue_require_stock_written(locked, written);
     delete from missing_stock where order_id = id;
 end
 $$;

@@ -52,6 +52,20 @@ begin
 end
 $$;
 
+-- Fails unless an update of `inventory` has written all SKUs that it should. A trigger skips a row by returning null.
+create or replace function overdue_require_stock_written(wanted text[], written text[]) returns void language plpgsql as $$
+declare
+    skipped constant text := (select min(sku) from (select unnest(wanted) except select unnest(written)) as s (sku));
+begin
+    if skipped is not null then
+        raise exception using errcode = 'OV008',
+            message = format('a trigger of inventory did not write the stock of %s, so nothing was changed', skipped),
+            hint = 'docs/own-tables.md describes how to write the trigger.';
+    end if;
+end
+$$;
+grant execute on function overdue_require_stock_written to public;
+
 -- Returns true if a text can be the ID of an order or the subject of a timer: 1 to 128 bytes in one line, with no space at either end. It
 -- is not strict, because PostgreSQL would then call it for each row instead of inlining it. Most IDs need one comparison.
 create or replace function overdue_is_id(id text) returns boolean language sql immutable parallel safe as $$

@@ -61,6 +61,7 @@ async fn a_flash_sale_is_found_by_its_keys_whatever_the_statistics_say() {
     let statements = [
         ("load", "array['bulk-1'], null"),
         ("lock", "array['bulk-1']"),
+        ("lock_view_stock", "array['bulk-1']"),
         (
             "close",
             "array['bulk-1'], array[now()], array['k'], 'test', array[null::text], 'reason', null, null, array[null::float8], null, false",

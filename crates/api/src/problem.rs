@@ -116,9 +116,9 @@ impl From<SqlError> for Problem {
                 "another transaction holds a lock on the order, its stock or the timer; try again",
             ),
             // Overdue's own SQL functions raise these codes, with a text for clients: an invalid timer (OV004), a view
-            // with two rows for one key (OV006), and a change during a watch (OV007).
+            // with two rows for one key (OV006), a change during a watch (OV007), and unwritten stock (OV008).
             _ if code == "OV004" => Self::new(ProblemKind::InvalidRequest, message),
-            _ if code == "OV006" => Self::new(ProblemKind::Refused, message),
+            _ if code == "OV006" || code == "OV008" => Self::new(ProblemKind::Refused, message),
             _ if code == "OV007" => Self::new(ProblemKind::Watching, message),
             // The statement got no response (no code), the transaction is read-only or aborted (25), or the database
             // (3D), the schema (3F), or a right, table or column (42) is missing.

@@ -32,4 +32,10 @@ moved as (
           else (select case when count(*) > 1 then overdue_refuse_copy('inventory', stock.sku_id) else true end
                 from inventory same where same.sku_id = stock.sku_id)
           end
+    returning stock.sku_id
+),
+-- Fails if a trigger has skipped a row, and is empty otherwise. The statement must read this part, or PostgreSQL does not run it.
+unwritten as materialized (
+    select overdue_require_stock_written(array(select sku_id::text from stock), array(select sku_id::text from moved))
+    where (select count(*) from moved) < (select count(*) from stock)
 ),

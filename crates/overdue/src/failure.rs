@@ -185,10 +185,11 @@ impl From<SqlError> for Failure {
         let message = refusal.message();
         let advice = "docs/database-roles.sql lists the rights that each role needs";
         // 42501 is a missing right. Overdue's SQL functions raise the others, with a message for users: an invalid
-        // timer (OV004), a view with two rows for one key (OV006), a change during a watch (OV007).
+        // timer (OV004), a view with two rows for one key (OV006), a change during a watch (OV007), unwritten stock
+        // (OV008).
         match refusal.code().as_deref() {
             Some("42501") => Self::new(Kind::Unreachable, format!("database: {message}; {advice}")),
-            Some("OV004" | "OV006" | "OV007") => Self::negative(message),
+            Some("OV004" | "OV006" | "OV007" | "OV008") => Self::negative(message),
             _ => Self { is_outage, ..Self::other(format!("database: {message}")) },
         }
     }

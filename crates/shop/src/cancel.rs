@@ -5,6 +5,7 @@ use crate::OrderError;
 use crate::error::refusal;
 use crate::log::log;
 use crate::stock::release;
+use crate::view_locks::lock_behind_views;
 
 /// Cancels a pending order and returns its stock.
 ///
@@ -18,6 +19,8 @@ pub async fn cancel(connection: &mut PgConnection, id: &OrderId) -> Result<(), O
 
 /// Cancels an order in the caller's transaction.
 pub async fn cancel_in(transaction: &mut PgConnection, id: &OrderId) -> Result<(), OrderError> {
+    lock_behind_views(transaction, id).await?;
+
     // `orders` may be a view over a shop's table that shows an ID twice. The count in the statement ensures that
     // nothing is changed then, and `refusal` reports the reason.
     let cancelled = sqlx::query(

@@ -22,6 +22,7 @@ mod summary;
 mod timeline;
 mod trade;
 mod view;
+mod view_locks;
 mod waiting_payment;
 
 pub use cancel::{cancel, cancel_in};

@@ -7,6 +7,7 @@ use crate::OrderError;
 use crate::error::refusal;
 use crate::log::{ACTOR, log};
 use crate::stock::release;
+use crate::view_locks::lock_behind_views;
 
 /// Marks a pending order as paid, and its stock as sold.
 ///
@@ -25,6 +26,8 @@ pub async fn pay_in(
     id: &OrderId,
     transaction_id: Option<&str>,
 ) -> Result<(), OrderError> {
+    lock_behind_views(transaction, id).await?;
+
     // `orders` may be a view over a shop's table that shows an ID twice. The count in the statement ensures that
     // nothing is changed then, and `refusal` reports the reason.
     let paid: Option<(OffsetDateTime, i64, String)> = sqlx::query_as(

@@ -12,6 +12,7 @@ use crate::OrderError;
 use crate::error::refusal;
 use crate::log::{ACTOR, log};
 use crate::stock::release;
+use crate::view_locks::lock_behind_views;
 use crate::waiting_payment::WaitingPayment;
 
 /// Decision of an operator about a payment.
@@ -78,6 +79,7 @@ pub async fn accept_rest_in(
     let payment = WaitingPayment::find(transaction, id, decision.payment.as_deref(), true).await?;
     payment.check_rest(rest_minor)?;
 
+    lock_behind_views(transaction, id).await?;
     let (paid_at, price_minor, price_currency): (OffsetDateTime, i64, String) = sqlx::query_as(
         "update orders set status = 'paid', paid_at = clock_timestamp(), transaction_id = $2 where id = $1
          returning paid_at, amount_minor::bigint, currency::text",

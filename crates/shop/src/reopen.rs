@@ -10,6 +10,7 @@ use crate::deadline::timeout_us;
 use crate::error::{deadline_error, refusal};
 use crate::log::{log, suppress_log_trigger};
 use crate::stock::reserve;
+use crate::view_locks::lock_behind_views;
 use crate::{Order, OrderError};
 
 /// Opens a closed order again, with a deadline `payment_timeout` from now. Reserves its stock again, and writes a log
@@ -47,6 +48,8 @@ pub async fn reopen(
 }
 
 async fn set_pending(transaction: &mut PgConnection, id: &OrderId, timeout_us: i64) -> Result<Deadline, OrderError> {
+    lock_behind_views(transaction, id).await?;
+
     // `orders` may be a view over a shop's table that shows an ID twice. The count in the statement ensures that
     // nothing is changed then, and `refusal` reports the reason.
     let deadline: Option<OffsetDateTime> = sqlx::query_scalar(

@@ -4,8 +4,9 @@
 use std::collections::BTreeMap;
 
 use order::{OrderId, OrderStatus, RELEASE_STOCK};
-use sqlx::{AssertSqlSafe, PgConnection};
+use sqlx::{AssertSqlSafe, Connection as _, PgConnection};
 
+use crate::view_locks::has_views;
 use crate::{Item, OrderError};
 
 /// Stock of one or more SKUs.
@@ -20,6 +21,13 @@ pub struct Stock {
 /// Adds to the available stock of a SKU, and creates the SKU if it does not exist. Fails if `quantity` is negative,
 /// because PostgreSQL checks the row to insert before it detects the conflict.
 pub async fn add_stock(connection: &mut PgConnection, sku: &str, quantity: i64) -> Result<Stock, sqlx::Error> {
+    if quantity >= 0
+        && has_views(connection).await?
+        && let Some(stock) = add_to_existing(connection, sku, quantity).await?
+    {
+        return Ok(stock);
+    }
+
     let (available, reserved) = sqlx::query_as(
         "insert into inventory (sku_id, available, reserved) values ($1, $2, 0)
          on conflict (sku_id) do update set available = inventory.available + excluded.available
@@ -30,6 +38,37 @@ pub async fn add_stock(connection: &mut PgConnection, sku: &str, quantity: i64) 
     .fetch_one(connection)
     .await?;
     Ok(Stock { available, reserved })
+}
+
+/// Adds stock by a plain update, because `on conflict` does not run the `instead of update` trigger of a view. Returns
+/// `None` if the SKU does not exist.
+async fn add_to_existing(
+    connection: &mut PgConnection,
+    sku: &str,
+    quantity: i64,
+) -> Result<Option<Stock>, sqlx::Error> {
+    let mut transaction = connection.begin().await?;
+
+    let lock = "select from inventory where sku_id = $1 for no key update";
+    let rows = sqlx::query(lock).bind(sku).execute(&mut *transaction).await?.rows_affected();
+    if rows > 1 {
+        sqlx::query("select overdue_refuse_copy('inventory', $1)").bind(sku).execute(&mut *transaction).await?;
+    }
+
+    let stock = sqlx::query_as(
+        "update inventory set available = available + $2 where sku_id = $1
+         returning trunc(available::numeric)::bigint, trunc(reserved::numeric)::bigint",
+    )
+    .bind(sku)
+    .bind(quantity)
+    .fetch_optional(&mut *transaction)
+    .await?;
+    if rows == 1 && stock.is_none() {
+        require_written(&mut transaction, &[sku], &[]).await?;
+    }
+
+    transaction.commit().await?;
+    Ok(stock.map(|(available, reserved)| Stock { available, reserved }))
 }
 
 /// Returns the total stock of all SKUs whose names begin with `prefix`.
@@ -89,25 +128,41 @@ pub(crate) async fn reserve(
             Some(_) => {}
         }
     }
-    sqlx::query(
+
+    let written: Vec<String> = sqlx::query_scalar(
         "update inventory i set available = i.available - q.quantity, reserved = i.reserved + q.quantity
-         from unnest($1::text[], $2::bigint[]) as q (sku_id, quantity) where i.sku_id = q.sku_id",
+         from unnest($1::text[], $2::bigint[]) as q (sku_id, quantity) where i.sku_id = q.sku_id
+         returning q.sku_id",
     )
     .bind(&skus)
     .bind(&counts)
-    .execute(transaction)
+    .fetch_all(&mut *transaction)
     .await?;
+    Ok(require_written(transaction, &skus, &written).await?)
+}
+
+/// Fails with SQLSTATE `OV008` if a trigger has skipped one of the `wanted` SKUs.
+async fn require_written(
+    transaction: &mut PgConnection,
+    wanted: &[&str],
+    written: &[String],
+) -> Result<(), sqlx::Error> {
+    if written.len() < wanted.len() {
+        let refuse = "select overdue_require_stock_written($1, $2)";
+        sqlx::query(refuse).bind(wanted).bind(written).execute(transaction).await?;
+    }
     Ok(())
 }
 
 /// Releases the reserved stock of an order. It is sold if the order was paid, and becomes available again otherwise.
+/// The caller has called `lock_behind_views`.
 pub(crate) async fn release(transaction: &mut PgConnection, id: &OrderId, to: OrderStatus) -> Result<(), sqlx::Error> {
     // `RELEASE_STOCK` is a list of common table expressions that reads the orders from `settled`. It ends with a comma,
-    // so the empty expression `released` follows only to complete the statement.
+    // so the expression `released` follows only to complete the statement.
     let release = format!(
         "with settled as (select $1::text as id, $2::text as status),
          {RELEASE_STOCK}
-         released as (select) select from released"
+         released as (select from unwritten) select from released"
     );
     sqlx::query(AssertSqlSafe(release)).bind(id.as_str()).bind(to.as_str()).execute(transaction).await?;
     Ok(())

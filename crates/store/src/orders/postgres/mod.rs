@@ -27,7 +27,7 @@ use database::{Client, ServerTime};
 use order::OrderId;
 use trace::TraceParent;
 
-use self::locks::{LOCK_ORDERS, OrderLocks};
+use self::locks::{LOCK_ORDERS, LOCK_VIEW_STOCK, OrderLocks};
 use self::payments::{open_payments, received_payments, trade_notes, unmatched_payments};
 pub(crate) use self::remote::pending_orders;
 pub use self::remote::{
@@ -94,10 +94,11 @@ impl PostgresStore {
 
 /// Returns the statements that run for every order, by name. Tests examine their query plans.
 #[must_use]
-pub fn order_statements() -> [(&'static str, &'static str); 6] {
+pub fn order_statements() -> [(&'static str, &'static str); 7] {
     [
         ("load", load::LOAD),
         ("lock", LOCK_ORDERS),
+        ("lock_view_stock", LOCK_VIEW_STOCK),
         ("close", close::CLOSE),
         ("pay", pay::PAY),
         ("refunded_or_shared", REFUNDED_OR_SHARED),

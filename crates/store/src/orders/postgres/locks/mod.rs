@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use database::{Client, ServerTime};
-use futures_util::future::{join, join4};
+use futures_util::future::{join, join5};
 use order::OrderId;
 use tokio_postgres::{Error, Row};
 
@@ -66,6 +66,7 @@ pub(super) const LOCK_ORDERS: &str = include_str!("lock_orders.sql");
 const LOCK_FREE_ORDERS: &str = concat!(include_str!("lock_orders.sql"), " skip locked");
 
 const LOCK_STOCK: &str = include_str!("lock_stock.sql");
+pub(super) const LOCK_VIEW_STOCK: &str = include_str!("lock_view_stock.sql");
 
 /// Lock timeout for rows that were free a moment ago.
 const FREE_ROW_TIMEOUT: Duration = Duration::from_millis(100);
@@ -140,12 +141,14 @@ impl OrderLocks {
         let (ids, columns) = (call.ids(items), (call.columns)(items));
         let rows = self.client.within(async |client| {
             let lock = client.prepare_cached(LOCK_ORDERS).await?;
+            let lock_stock = client.prepare_cached(LOCK_VIEW_STOCK).await?;
             let statement = client.prepare_cached(call.statement).await?;
             let transaction = PipelinedTransaction::new(client);
             let (begin, arguments) = (begin(call.time_limit, None), arguments(&columns));
-            let (begun, locked, rows, committed) = join4(
+            let (begun, locked, stock_locked, rows, committed) = join5(
                 client.batch_execute(&begin),
                 client.execute(&lock, &[&ids]),
+                client.execute(&lock_stock, &[&ids]),
                 client.query(&statement, &arguments),
                 client.batch_execute(COMMIT),
             )
@@ -153,6 +156,7 @@ impl OrderLocks {
             // The first error has the cause, because the server refuses all statements after it.
             begun?;
             locked?;
+            stock_locked?;
             let rows = rows?;
             committed?;
             transaction.committed();

@@ -97,7 +97,7 @@ settled as (
     select * from closed
     where is_first or (select relkind in ('r', 'p') from pg_class where oid = 'orders'::regclass)
 ),
--- The next four parts release the stock. They also stand in record_payments.sql and order/src/release_stock.sql, and a test compares them.
+-- The next five parts release the stock. They also stand in record_payments.sql and order/src/release_stock.sql, and a test compares them.
 --
 -- Sum of the order lines per SKU, so that each SKU is updated once, even if an order names it twice. The sum keeps the
 -- type of the quantities, so fractions are not rounded. Lines with a quantity of 0 or less, and orders without reserved
@@ -133,6 +133,12 @@ moved as (
           else (select case when count(*) > 1 then overdue_refuse_copy('inventory', stock.sku_id) else true end
                 from inventory same where same.sku_id = stock.sku_id)
           end
+    returning stock.sku_id
+),
+-- Fails if a trigger has skipped a row, and is empty otherwise. The statement must read this part, or PostgreSQL does not run it.
+unwritten as materialized (
+    select overdue_require_stock_written(array(select sku_id::text from stock), array(select sku_id::text from moved))
+    where (select count(*) from moved) < (select count(*) from stock)
 ),
 recorded as (
     insert into idempotency_keys (key, order_id, outcome, created_at)
@@ -190,3 +196,5 @@ select c.id, c.closed_at, without_stock.skus,
            then date_part('epoch', c.closed_at - c.deadline) else 0 end
 from closed c
 left join without_stock on without_stock.id = c.id
+union all
+select null, null, null, null from unwritten

@@ -199,7 +199,7 @@ settled as (
             select from order_log l where l.order_id = o.id collate "C" and l.to_status = 'closed'
               and l.at >= o.payment_deadline offset 0) as is_revived
 ),
--- The next four parts release the stock. They also stand in close_orders.sql and order/src/release_stock.sql, and a test compares them.
+-- The next five parts release the stock. They also stand in close_orders.sql and order/src/release_stock.sql, and a test compares them.
 --
 -- Sum of the order lines per SKU, so that each SKU is updated once, even if an order names it twice. The sum keeps the
 -- type of the quantities, so fractions are not rounded. Lines with a quantity of 0 or less, and orders without reserved
@@ -235,6 +235,12 @@ moved as (
           else (select case when count(*) > 1 then overdue_refuse_copy('inventory', stock.sku_id) else true end
                 from inventory same where same.sku_id = stock.sku_id)
           end
+    returning stock.sku_id
+),
+-- Fails if a trigger has skipped a row, and is empty otherwise. The statement must read this part, or PostgreSQL does not run it.
+unwritten as materialized (
+    select overdue_require_stock_written(array(select sku_id::text from stock), array(select sku_id::text from moved))
+    where (select count(*) from moved) < (select count(*) from stock)
 ),
 logged as (
     insert into order_log (order_id, from_status, to_status, reason, actor, idempotency_key, at)
@@ -413,3 +419,5 @@ select j.id,
 from judged j
 left join settled on settled.id = j.id
 left join refunded on refunded.order_id = j.id
+union all
+select null, null, null from unwritten
