@@ -5,7 +5,7 @@ use outbox::arm;
 use sqlx::{Connection, PgConnection};
 use time::OffsetDateTime;
 
-use crate::deadline::timeout_us;
+use crate::deadline::{stored_deadline, timeout_us};
 use crate::error::deadline_error;
 use crate::log::log;
 use crate::options::{OrderOptions, set_options};
@@ -121,18 +121,21 @@ async fn check_currency(transaction: &mut PgConnection, new: &NewOrder) -> Resul
 }
 
 async fn insert_order(transaction: &mut PgConnection, new: &NewOrder) -> Result<Deadline, OrderError> {
-    let deadline: Option<OffsetDateTime> = sqlx::query_scalar(
+    let inserted: Option<(OffsetDateTime, bool)> = sqlx::query_as(
         "insert into orders (id, amount_minor, currency, payment_deadline)
          values ($1, $2, $3, clock_timestamp() + $4 * interval '1 microsecond')
          on conflict do nothing
-         returning payment_deadline",
+         returning payment_deadline, (select relkind = 'v' from pg_class where oid = 'orders'::regclass)",
     )
     .bind(new.id.as_str())
     .bind(new.amount_minor)
     .bind(&new.currency)
     .bind(timeout_us(new.payment_timeout)?)
-    .fetch_optional(transaction)
+    .fetch_optional(&mut *transaction)
     .await
     .map_err(deadline_error)?;
-    deadline.map(Deadline::at).ok_or_else(|| OrderError::Exists(new.id.clone()))
+    let (deadline, is_view) = inserted.ok_or_else(|| OrderError::Exists(new.id.clone()))?;
+
+    let deadline = Deadline::at(deadline);
+    if is_view { stored_deadline(transaction, &new.id, deadline).await } else { Ok(deadline) }
 }

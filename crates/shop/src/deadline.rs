@@ -14,6 +14,9 @@ use crate::log::{log, log_with_key, suppress_log_trigger};
 /// Longest time that a customer may have to pay: ten years.
 const PAYMENT_TIMEOUT_MAX: Duration = Duration::from_hours(24 * 3653);
 
+/// Coarsest precision with which a shop's table may store a deadline, that of `timestamp(0)`.
+const PRECISION: Duration = Duration::from_secs(1);
+
 /// Moves the deadline to a later time, in the caller's transaction, and returns the new deadline. The message that
 /// arrives at the old deadline is forwarded to the new one.
 ///
@@ -38,7 +41,12 @@ pub async fn extend_in(
     if to.remaining(now) > PAYMENT_TIMEOUT_MAX {
         return Err(OrderError::BadTimeout);
     }
-    move_deadline(transaction, id, to).await?;
+
+    let to = move_deadline(transaction, id, to).await?;
+    if to <= deadline {
+        return Err(OrderError::DeadlineComputed);
+    }
+
     let reason = format!("extended from {deadline} to {to}: {reason}");
     log(transaction, id, Some(OrderStatus::Pending), OrderStatus::Pending, &reason, operator).await?;
     Ok(to)
@@ -124,7 +132,8 @@ async fn lock_pending(transaction: &mut PgConnection, id: &OrderId) -> Result<(D
     }
 }
 
-async fn move_deadline(transaction: &mut PgConnection, id: &OrderId, to: Deadline) -> Result<(), OrderError> {
+/// Sets the deadline, and returns it as it was stored.
+async fn move_deadline(transaction: &mut PgConnection, id: &OrderId, to: Deadline) -> Result<Deadline, OrderError> {
     suppress_log_trigger(transaction).await?;
     sqlx::query("update orders set payment_deadline = $2 where id = $1")
         .bind(id.as_str())
@@ -132,5 +141,21 @@ async fn move_deadline(transaction: &mut PgConnection, id: &OrderId, to: Deadlin
         .execute(&mut *transaction)
         .await
         .map_err(deadline_error)?;
-    Ok(())
+    stored_deadline(transaction, id, to).await
+}
+
+/// Reads a deadline back, and fails unless it is the one that was `written`. A `returning` clause cannot show that,
+/// because it has the row that the trigger of a view returns, whatever the trigger has stored.
+pub(crate) async fn stored_deadline(
+    transaction: &mut PgConnection,
+    id: &OrderId,
+    written: Deadline,
+) -> Result<Deadline, OrderError> {
+    let read = "select greatest(least(payment_deadline, '9000-01-01Z'), '2000-01-01Z') from orders where id = $1";
+    let stored: Option<OffsetDateTime> = sqlx::query_scalar(read).bind(id.as_str()).fetch_optional(transaction).await?;
+
+    match stored {
+        Some(stored) if (stored - written.instant()).abs() < PRECISION => Ok(Deadline::at(stored)),
+        _ => Err(OrderError::DeadlineComputed),
+    }
 }

@@ -46,10 +46,10 @@ pub enum OrderError {
         /// Current deadline.
         deadline: Deadline,
     },
-    /// `orders` is a view that computes the deadline from other columns, so PostgreSQL cannot write it.
+    /// `orders` is a view that computes the deadline from other columns, or whose trigger has not stored it.
     #[error(
-        "the view orders computes payment_deadline, so it cannot be set here: create the order or change it in the \
-         shop's own table, as docs/own-tables.md describes"
+        "the view orders computes payment_deadline or does not store it, so it cannot be set here: create the order \
+         or change it in the shop's own table, as docs/own-tables.md describes"
     )]
     DeadlineComputed,
     /// The inventory does not have the SKU.

@@ -6,7 +6,7 @@ use outbox::arm;
 use sqlx::{Connection, PgConnection};
 use time::OffsetDateTime;
 
-use crate::deadline::timeout_us;
+use crate::deadline::{stored_deadline, timeout_us};
 use crate::error::{deadline_error, refusal};
 use crate::log::{log, suppress_log_trigger};
 use crate::stock::reserve;
@@ -64,7 +64,7 @@ async fn set_pending(transaction: &mut PgConnection, id: &OrderId, timeout_us: i
     .await
     .map_err(deadline_error)?;
     match deadline {
-        Some(deadline) => Ok(Deadline::at(deadline)),
+        Some(deadline) => stored_deadline(transaction, id, Deadline::at(deadline)).await,
         // `refusal` is written for changes that need a pending order, so it reports any pending order as `Overdue`.
         // Here the fault is that the order is not closed.
         None => Err(match refusal(transaction, id).await {
