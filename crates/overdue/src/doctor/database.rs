@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use database::{DatabaseError, Purpose, SchemaError, SessionProperties};
-use finding::Finding;
+use finding::{Diagnosis, Evidence, Finding};
 use time::OffsetDateTime;
 
 use super::clock::compare_clocks;
@@ -17,8 +17,11 @@ use crate::settings::DatabaseSettings;
 pub(super) async fn examine(
     settings: &DatabaseSettings,
     local: &LocalSettings<'_>,
-    findings: &mut Vec<Finding>,
+    report: &mut Diagnosis,
 ) -> Result<Option<(OffsetDateTime, Instant)>, Failure> {
+    let findings = &mut report.findings;
+    let mut evidence = Evidence::default();
+
     // The client has two connections, so that the probe can detect a pooler that gives both the same session.
     let sessions = servers::client(settings, 2, Purpose::Shop)?.probe_sessions().await;
     if let Err(error @ DatabaseError::SharedSessions { .. }) = sessions {
@@ -53,6 +56,8 @@ pub(super) async fn examine(
                     let settling = servers::client(settings, 1, Purpose::Settle)?;
                     findings.extend(store::slow_lookups(&settling).await?);
                     findings.extend(store::view_findings(&settling).await?.into_iter().map(escaped));
+                    evidence.merge(store::view_assumptions(&client).await?);
+                    evidence.merge(store::try_closing(&client).await?);
                 }
                 let advice = "change the column, or the view that replaces its table";
                 findings.extend(unfit.into_iter().map(|column| Finding::new("columns", column, advice)));
@@ -66,11 +71,14 @@ pub(super) async fn examine(
         }
         Ok::<_, Failure>(now)
     };
-    match examined.await {
+    let examined = examined.await;
+
+    report.merge(Evidence { failed: evidence.failed.into_iter().map(escaped).collect(), ..evidence });
+    match examined {
         Ok(now) => Ok(Some(now)),
         Err(failure) => {
             let advice = "log in as a user with the role overdue_operator, which may read everything that is checked; if the connection was lost, run the check again";
-            findings.push(Finding::new("database", failure.to_string(), advice));
+            report.findings.push(Finding::new("database", failure.to_string(), advice));
             Ok(None)
         }
     }

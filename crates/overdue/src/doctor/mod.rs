@@ -86,7 +86,7 @@ pub(crate) async fn examine(scope: &Scope, needs_broker: bool) -> Result<Diagnos
         orders: &orders,
     };
     // The futures are boxed because every caller would otherwise contain them, and compile seconds longer.
-    let clock = database::examine(&scope.database, &local, &mut report.findings).boxed().await?;
+    let clock = database::examine(&scope.database, &local, &mut report).boxed().await?;
     confirm(&mut report, 0, "PostgreSQL: schema, clock, processes and backlogs");
 
     report.merge(Accounts::probe(&gateways).boxed().await.1);

@@ -5,7 +5,7 @@
 //! | --- | --- |
 //! | `audit`, `balance` | orders, stock, payments and timers that break a rule |
 //! | `setup`, `rights`, `triggers`, `trial_close` | faults in the setup of the database |
-//! | `views`, `slow_lookups` | faults in views over a shop's own tables |
+//! | `views`, `view_assumptions`, `slow_lookups` | faults in views over a shop's own tables |
 //! | `health` | orders, timers and refunds that wait for too long, and missing indexes |
 //! | `held_orders` | orders that were overdue before Overdue first ran |
 //! | `clocks` | a difference between the clocks of the database and of this process |
@@ -24,6 +24,7 @@ mod setup;
 mod slow_lookups;
 mod trial_close;
 mod triggers;
+mod view_assumptions;
 mod views;
 
 pub use self::audit::{Audit, Check, audit};
@@ -40,4 +41,6 @@ pub use self::processes::process_findings;
 pub use self::rights::{grant_roles, remote_order_findings};
 pub use self::setup::setup_findings;
 pub use self::slow_lookups::{list_index_advice, slow_lookups};
+pub use self::trial_close::try_closing;
+pub use self::view_assumptions::view_assumptions;
 pub use self::views::view_findings;

@@ -1,11 +1,10 @@
 //! Findings about the setup of the database. This file checks durability, row security and the sweep's lock, and
-//! `setup_findings` adds the findings of the modules `triggers`, `rights` and `trial_close`.
+//! `setup_findings` adds the findings of the modules `triggers` and `rights`.
 
 use database::Client;
 use finding::Finding;
 
 use super::rights::{missing_rights, refused_orders};
-use super::trial_close::try_closing;
 use super::triggers::missing_triggers;
 use crate::StoreError;
 use crate::orders::sweep_lock_holders;
@@ -19,7 +18,6 @@ pub async fn setup_findings(client: &Client) -> Result<Vec<Finding>, StoreError>
     findings.extend(foreign_lock_holder(client).await?);
     findings.extend(missing_rights(client).await?);
     findings.extend(refused_orders(client).await?);
-    findings.extend(try_closing(client).await?);
     Ok(findings)
 }
 

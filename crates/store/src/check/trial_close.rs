@@ -1,56 +1,200 @@
-//! A trial close, by which `overdue doctor` finds triggers, rules and policies of the shop that refuse or discard the
-//! change of an order.
+//! A trial close, by which `overdue doctor` finds views, triggers, rules and policies of the shop that refuse, discard
+//! or distort the change of an order or its stock.
 
-use database::Client;
-use finding::Finding;
+use database::{Client, ClientWrapper, means_busy};
+use finding::{Evidence, Finding};
+use order::RELEASE_STOCK;
+use tokio_postgres::Error;
 use tokio_postgres::error::SqlState;
 
 use crate::StoreError;
 use crate::mode::UNGUARDED;
 
-/// Closes an order in a transaction that is rolled back, to find faults that prevent every close. Does nothing without
-/// the right to update orders, on a read-only server, or without a pending order.
-pub(super) async fn try_closing(client: &Client) -> Result<Option<Finding>, StoreError> {
-    // `overdue.writes_log` keeps Overdue's trigger from logging the change as a manual one. `UNGUARDED` lets the update
-    // pass during a watch.
-    const BEGIN: &str = "begin; set local lock_timeout = '300ms'; select set_config('overdue.writes_log', 'on', true)";
-    let is_allowed = "select has_table_privilege('orders', 'update') or has_any_column_privilege('orders', 'update')";
-    let is_writable = "select not pg_is_in_recovery() and current_setting('transaction_read_only') = 'off'";
-    if !client.query_value::<bool>(is_allowed, &[]).await? || !client.query_value::<bool>(is_writable, &[]).await? {
-        return Ok(None);
-    }
+/// Begins the trial. The limits are short, because checkouts wait for its locks. `overdue.writes_log` keeps Overdue's
+/// trigger from logging the change as a manual one.
+const BEGIN: &str = "begin; set local lock_timeout = '300ms'; set local statement_timeout = '2s';
+                     set local overdue.writes_log = on";
+
+/// Returns true if this session can make the changes of the trial.
+const MAY_WRITE: &str = "select current_setting('transaction_read_only') = 'off'
+    and has_column_privilege('orders', 'status', 'update') and has_column_privilege('orders', 'closed_at', 'update')
+    and has_column_privilege('inventory', 'available', 'update') and has_column_privilege('inventory', 'reserved', 'update')";
+
+/// Returns true if `orders` or `inventory` is a view, or has a trigger of the shop.
+const IS_CUSTOMIZED: &str = "select bool_or(c.relkind = 'v' or exists (
+        select from pg_trigger t join pg_proc f on f.oid = t.tgfoid
+        where t.tgrelid = c.oid and not t.tgisinternal and not starts_with(f.proname, 'overdue_')))
+    from pg_class c where c.oid in ('orders'::regclass, 'inventory'::regclass)";
+
+/// Result of a trial that the database did not refuse.
+enum Trial {
+    /// The order has ended, and the stock of this many SKUs has returned.
+    Closed { id: String, skus: usize },
+    /// The order is still pending.
+    Discarded { id: String },
+    /// The stock of a SKU has not changed by the ordered quantity.
+    WrongStock { id: String, sku: String },
+    /// The trial was impossible, for this reason.
+    Skipped(&'static str),
+}
+
+/// Stock that must result from the close, as one array per column. Numbers are texts, because they may have fractions.
+#[derive(Default)]
+struct ExpectedStock {
+    skus: Vec<String>,
+    available: Vec<Option<String>>,
+    reserved: Vec<Option<String>>,
+}
+
+/// Closes an order in a transaction that is rolled back, also during a watch. In Overdue's own tables without triggers
+/// of the shop, it leaves the stock alone and reports only faults.
+pub async fn try_closing(client: &Client) -> Result<Evidence, StoreError> {
+    let is_customized: bool = client.query_value(IS_CUSTOMIZED, &[]).await?;
+
     let tried = client.within(async |client| {
-        client.batch_execute(BEGIN).await?;
-        client.batch_execute(UNGUARDED).await?;
-        let outcome = async {
-            let pending = "select id::text from orders where status = 'pending' order by payment_deadline limit 1 for update skip locked";
-            let Some(order) = client.query_opt(pending, &[]).await? else { return Ok(None) };
-            let id: String = order.try_get(0)?;
-            let close = "update orders set status = 'closed', closed_at = clock_timestamp() where id = $1 and status = 'pending'";
-            let changed = client.execute(close, &[&id]).await?;
-            Ok(Some((id, changed)))
-        };
-        let outcome: Result<Option<(String, u64)>, tokio_postgres::Error> = outcome.await;
+        client.batch_execute(&format!("{BEGIN}; {UNGUARDED}")).await?;
+        let trial = close_one(client, is_customized).await;
         client.batch_execute("rollback").await?;
-        Ok(outcome)
+        Ok(trial)
     });
-    let advice = "correct the trigger, rule or policy that causes this; `\\d orders` in psql lists them";
-    Ok(match tried.await? {
-        // The update has changed no row, although the order was pending and locked.
-        Ok(Some((id, 0))) => {
+
+    let evidence = match tried.await? {
+        Ok(trial) => evidence_of(client, trial).await?,
+        Err(error) if is_temporary(&error) => not_verified("the database is busy, or the rows are locked"),
+        Err(error) => refusal(&error),
+    };
+    Ok(if is_customized { evidence } else { Evidence { failed: evidence.failed, ..Evidence::default() } })
+}
+
+async fn close_one(client: &ClientWrapper, with_stock: bool) -> Result<Trial, Error> {
+    if !client.query_one(MAY_WRITE, &[]).await?.try_get::<_, bool>(0)? {
+        return Ok(Trial::Skipped("this database user cannot update orders and stock"));
+    }
+
+    let Some(order) = client.query_opt(include_str!("trial_order.sql"), &[]).await? else {
+        return Ok(Trial::Skipped("no order is pending and unlocked"));
+    };
+    let id: String = order.try_get("id")?;
+    let with_stock = with_stock && order.try_get("has_stock")?;
+    let expected = if with_stock { lock_stock(client, &id).await? } else { ExpectedStock::default() };
+
+    let close =
+        "update orders set status = 'closed', closed_at = clock_timestamp() where id = $1 and status = 'pending'";
+    let changed = client.execute(close, &[&id]).await?;
+    let pending = "select from orders where id = $1 and status = 'pending'";
+    if changed == 0 || client.execute(pending, &[&id]).await? > 0 {
+        return Ok(Trial::Discarded { id });
+    }
+
+    if with_stock {
+        let release = format!(
+            "with settled as (select $1::text as id, 'closed' as status),
+             {RELEASE_STOCK}
+             released as (select from unwritten) select from released"
+        );
+        client.execute(&release, &[&id]).await?;
+    }
+
+    // Deferred constraints and triggers would otherwise wait for a commit.
+    client.batch_execute("set constraints all immediate").await?;
+
+    Ok(match differing_sku(client, &expected).await? {
+        Some(sku) => Trial::WrongStock { id, sku },
+        None => Trial::Closed { id, skus: expected.skus.len() },
+    })
+}
+
+async fn lock_stock(client: &ClientWrapper, id: &str) -> Result<ExpectedStock, Error> {
+    let lock = "select s.sku_id::text, (s.available + i.quantity)::text, (s.reserved - i.quantity)::text
+        from (select sku_id, sum(quantity) as quantity from order_items where order_id = $1 and quantity > 0 group by sku_id) i
+        join inventory s on s.sku_id = i.sku_id
+        order by s.sku_id for no key update of s";
+
+    let mut expected = ExpectedStock::default();
+    for row in client.query(lock, &[&id]).await? {
+        expected.skus.push(row.try_get(0)?);
+        expected.available.push(row.try_get(1)?);
+        expected.reserved.push(row.try_get(2)?);
+    }
+    Ok(expected)
+}
+
+async fn differing_sku(client: &ClientWrapper, expected: &ExpectedStock) -> Result<Option<String>, Error> {
+    let compare =
+        "select min(e.sku_id) from unnest($1::text[], $2::text[], $3::text[]) as e (sku_id, available, reserved)
+        left join inventory s on s.sku_id = e.sku_id
+        where (s.available, s.reserved) is distinct from (e.available::numeric, e.reserved::numeric)";
+    client.query_one(compare, &[&expected.skus, &expected.available, &expected.reserved]).await?.try_get(0)
+}
+
+async fn evidence_of(client: &Client, trial: Trial) -> Result<Evidence, StoreError> {
+    Ok(match trial {
+        Trial::Closed { id, skus: 0 } => {
+            let has_stock = client.query_value("select exists (select from inventory)", &[]).await?;
+            let rest = if has_stock {
+                not_verified("no recent pending order has stock to return")
+            } else {
+                Evidence::default()
+            };
+            Evidence { verified: vec![format!("a trial close, rolled back, ended the order {id}")], ..rest }
+        }
+        Trial::Closed { id, .. } => {
+            let statement = format!(
+                "a trial close, rolled back, ended the order {id} and moved its items from `reserved` to `available`"
+            );
+            Evidence { verified: vec![statement], ..Evidence::default() }
+        }
+        Trial::Discarded { id } => {
             let by = suspects(client).await?;
             let problem = format!(
                 "the database accepts the close of the order {id} but does not change the order: something discards the change{by}"
             );
-            Some(Finding::new("orders", problem, advice))
+            let advice = "correct the trigger, rule or policy that causes this; `\\d orders` in psql lists them";
+            failed(Finding::new("orders", problem, advice))
         }
-        Ok(_) => None,
-        Err(error) if error.code() == Some(&SqlState::LOCK_NOT_AVAILABLE) => None,
-        Err(error) => {
-            let problem = format!("the database refuses to close the first order: {}", trace::causes(&error));
-            Some(Finding::new("orders", problem, advice))
+        Trial::WrongStock { id, sku } => {
+            let problem = format!(
+                "a trial close of the order {id} did not move its quantity of {sku:?} from `reserved` to `available`"
+            );
+            let advice = "check that the view stores both columns, and that no trigger of the shop returns the stock as well \
+                          (docs/own-tables.md#stock-triggers)";
+            failed(Finding::new("inventory", problem, advice))
         }
+        Trial::Skipped(reason) => not_verified(reason),
     })
+}
+
+fn is_temporary(error: &Error) -> bool {
+    error.code().is_some_and(|code| *code == SqlState::LOCK_NOT_AVAILABLE || means_busy(code.code()))
+}
+
+fn refusal(error: &Error) -> Evidence {
+    let refusal = error.as_db_error();
+    let cause = refusal.map_or_else(|| trace::causes(error), |refusal| refusal.message().to_owned());
+    // The first line of the context names the function or statement that has failed.
+    let context = refusal.and_then(|refusal| refusal.where_()?.lines().next());
+    let place = context.map(|context| format!(" ({context})")).unwrap_or_default();
+
+    let unknown_names = [SqlState::UNDEFINED_TABLE, SqlState::UNDEFINED_FUNCTION, SqlState::UNDEFINED_OBJECT];
+    let advice = if error.code().is_some_and(|code| unknown_names.contains(code)) {
+        "if a trigger of the shop omits the schema, set the search_path of its function (docs/own-tables.md#your-own-triggers)"
+    } else {
+        "correct the view, trigger, constraint, rule or policy of orders or stock that causes this"
+    };
+    failed(Finding::new("orders", format!("the database refuses a trial close: {cause}{place}"), advice))
+}
+
+fn failed(finding: Finding) -> Evidence {
+    Evidence { failed: vec![finding], ..Evidence::default() }
+}
+
+fn not_verified(reason: &str) -> Evidence {
+    let problem = format!("were not tested with a complete close, because {reason}");
+    let advice = "repeat this while an order with items is pending, as a user with the roles overdue_operator and overdue_worker";
+    Evidence {
+        not_verified: vec![Finding::new("the shop's views and triggers", problem, advice)],
+        ..Evidence::default()
+    }
 }
 
 /// Returns the triggers, rules and policies on `orders` that do not belong to Overdue, in parentheses for the end of a

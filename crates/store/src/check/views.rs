@@ -11,6 +11,11 @@ use crate::StoreError;
 /// Begins the transaction of a check. The time limit is short, because there may be no index for the query.
 const BEGIN: &str = "begin read only; set local statement_timeout = '2s'";
 
+/// Advice on the way of counting stock that the view `inventory` requires.
+pub(super) const STOCK_MODEL: &str = "views need a shop whose checkout moves items from `available` to `reserved`, and whose \
+    payment removes them from `reserved` (docs/own-tables.md#stock-model). If yours stores stock on hand, allocates until \
+    shipping or has a single count, use a shop file (docs/shop-file.md)";
+
 /// Columns that closing or paying an order updates.
 const WRITTEN_COLUMNS: [(&str, &str); 6] = [
     ("orders", "status"),
@@ -44,8 +49,12 @@ pub async fn view_findings(client: &Client) -> Result<Vec<Finding>, StoreError> 
     let mut findings = Vec::new();
     for (view, column) in WRITTEN_COLUMNS {
         if is_read_only(client, view, column).await? {
-            let advice = "show a plain column of one table, or give the view an `instead of update` trigger, as in \
-                          docs/own-tables.md#other-names-of-statuses";
+            let advice = match view {
+                "inventory" => format!("{STOCK_MODEL}. Otherwise give the view an `instead of update` trigger"),
+                _ => "show a plain column of one table, or give the view an `instead of update` trigger, as in \
+                      docs/own-tables.md#other-names-of-statuses"
+                    .to_owned(),
+            };
             let problem = "cannot be updated through the view, so closing or paying an order fails";
             findings.push(Finding::new(format!("{view}.{column}"), problem, advice));
         }
@@ -102,7 +111,7 @@ async fn has_key(client: &Client, table: &str, column: &str) -> Result<bool, Sto
 }
 
 /// Returns the texts that a query finds, or nothing if it takes too long.
-async fn texts(client: &Client, query: &str) -> Result<Vec<String>, StoreError> {
+pub(super) async fn texts(client: &Client, query: &str) -> Result<Vec<String>, StoreError> {
     let found = client.within(async |client: &mut ClientWrapper| {
         client.batch_execute(BEGIN).await?;
         let rows = client.query(query, &[]).await;
