@@ -73,6 +73,7 @@ mod tracing;
 mod under_fire;
 mod unfinished_trades;
 mod upgrades;
+mod views;
 mod watch;
 mod watching;
 mod webhook_attempts;

@@ -1,0 +1,100 @@
+//! Findings of `overdue doctor` and the watch about views.
+
+use database::Purpose;
+use tests::{WatchReport, World};
+
+use super::{ASSIGN_ORDER, set_trigger, shop_with_views};
+use crate::rights::DatabaseRoles;
+
+async fn report(world: &World) -> WatchReport {
+    let mut command = world.command(&["watch"]);
+    command.env_remove("OVERDUE_AMQP_URL");
+    WatchReport::of(command).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_watch_finds_a_failing_trigger_of_the_shop_and_changes_nothing() {
+    let world = shop_with_views().await;
+    let trigger = "create table shop.history (sku text);
+        create function shop.record() returns trigger language plpgsql as $$ begin
+            insert into history values (new.sku_id); return null; end $$;
+        create constraint trigger record after update on shop.inventory initially deferred
+            for each row execute function shop.record()";
+    world.execute(trigger).await;
+    assert!(world.overdue(&["watch", "start"]).await.status.success());
+    let before = world.digests().await;
+
+    let obstacles = report(&world).await.obstacles();
+    assert!(obstacles.contains("shop.record()") && obstacles.contains("search_path"), "{obstacles}");
+
+    world.execute("alter function shop.record() set search_path = shop, pg_temp").await;
+    let report = report(&world).await;
+    assert!(report.0["verified"].to_string().contains("ended the order A and moved its items"), "{report:#?}");
+    assert!(report.0["not_verified"].to_string().contains("stock on hand"), "{report:#?}");
+    assert_eq!(world.digests().await, before);
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_trial_close_reads_back_what_the_triggers_have_stored() {
+    let world = shop_with_views().await;
+    let client = world.client(1, Purpose::Shop);
+    let problem = async || store::try_closing(&client).await.unwrap().failed.remove(0).problem;
+
+    set_trigger(&world, "orders", "status = old.status").await;
+    assert!(problem().await.contains("discards the change"));
+
+    set_trigger(&world, "orders", ASSIGN_ORDER).await;
+    set_trigger(&world, "inventory", "reserved = new.reserved").await;
+    assert!(problem().await.contains("did not move its quantity of \"tea\""));
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_close_that_cannot_be_tried_is_not_verified() {
+    let world = shop_with_views().await;
+    world
+        .execute("alter function write_orders security definer; alter function write_inventory security definer")
+        .await;
+    let roles = DatabaseRoles::create(&world).await;
+    let assert_not_verified = async |role: &str, reason: &str| {
+        let evidence = store::try_closing(&roles.client(role, Purpose::Shop)).await.unwrap();
+        assert!(evidence.failed.is_empty() && format!("{:?}", evidence.not_verified).contains(reason), "{evidence:?}");
+    };
+
+    assert_not_verified("operator", "cannot update").await;
+    assert_not_verified("console", "cannot update").await;
+
+    let mut checkout = world.pool.begin().await.unwrap();
+    sqlx::query("select from shop.inventory for update").execute(&mut *checkout).await.unwrap();
+    assert_not_verified("worker", "rows are locked").await;
+    checkout.rollback().await.unwrap();
+
+    world.execute("delete from order_items").await;
+    assert_not_verified("worker", "has stock to return").await;
+
+    world.execute("delete from shop.orders").await;
+    assert_not_verified("worker", "no order is pending").await;
+
+    roles.drop().await;
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn shops_with_another_stock_model_are_sent_to_the_shop_file() {
+    let world = shop_with_views().await;
+    let client = world.client(1, Purpose::Shop);
+    assert_eq!(store::view_assumptions(&client).await.unwrap().failed, []);
+
+    world.execute("update shop.orders set status = 'paid'").await;
+    let evidence = store::view_assumptions(&client).await.unwrap();
+    assert!(evidence.failed[0].advice.contains("docs/shop-file.md"), "{evidence:?}");
+    assert!(evidence.not_verified.iter().any(|finding| finding.object == "orders.paid_at"), "{evidence:?}");
+
+    let computed = "drop view inventory;
+        create view inventory as select sku_id, available - reserved as available, reserved from shop.inventory";
+    world.execute(computed).await;
+    let advice = store::view_findings(&client).await.unwrap().remove(0).advice;
+    assert!(advice.contains("docs/shop-file.md") && !advice.contains("plain column"), "{advice}");
+    world.close().await;
+}

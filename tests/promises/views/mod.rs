@@ -1,0 +1,104 @@
+//! Views with `instead of` triggers over a shop's tables.
+
+mod checks;
+mod manual;
+mod orders;
+mod stock;
+
+use order::{Money, OrderId, Receipt};
+use sqlx::AssertSqlSafe;
+use store::{Actor, ItemReply, Payment, PaymentOutcome, StoreError};
+use tests::{World, eventually};
+use time::OffsetDateTime;
+
+/// Assignments of a stock trigger that overwrites whatever the row has.
+const ASSIGN_STOCK: &str = "available = new.available, reserved = new.reserved where sku_id = old.sku_id";
+
+/// The same for orders.
+const ASSIGN_ORDER: &str = "status = new.status, payment_deadline = new.payment_deadline where id = old.id";
+
+/// Returns a world whose shop has the pending order `A` for two of its hundred teas, and stores no details of payments.
+async fn shop_with_views() -> World {
+    let world = World::without_broker().await;
+    let tables = "drop table order_items, orders, inventory cascade;
+        create schema shop;
+        create table shop.orders (id text primary key, status text, payment_deadline timestamptz(0));
+        create table shop.inventory (sku_id text primary key, available bigint, reserved bigint);
+        create table order_items (order_id text, sku_id text, quantity bigint);
+        create view inventory as table shop.inventory;
+        create view orders as select *, 1999 as amount_minor, 'CNY' as currency, now() - interval '1 day' as created_at,
+            null::timestamptz as paid_at, null::timestamptz as closed_at, null as transaction_id from shop.orders;
+        insert into shop.orders values ('A', 'pending', now() + interval '1 hour');
+        insert into shop.inventory values ('tea', 98, 2);
+        insert into order_items values ('A', 'tea', 2)";
+    world.execute(tables).await;
+
+    set_trigger(&world, "orders", ASSIGN_ORDER).await;
+    set_trigger(&world, "inventory", ASSIGN_STOCK).await;
+    world
+}
+
+/// Gives a view a trigger that updates the table of the same name in the schema `shop`.
+async fn set_trigger(world: &World, view: &str, assignments: &str) {
+    let trigger = format!(
+        "create or replace function write_{view}() returns trigger language plpgsql as $$ begin
+             update shop.{view} set {assignments};
+             return case when found then new end;
+         end $$;
+         create or replace trigger write instead of update on {view} for each row execute function write_{view}()"
+    );
+    world.execute(&trigger).await;
+}
+
+fn order() -> OrderId {
+    OrderId::new("A").unwrap()
+}
+
+/// Runs `change` while another transaction has made `update`, and commits that as soon as `change` waits for it.
+async fn racing<T>(world: &World, update: &str, change: impl Future<Output = T>) -> T {
+    let mut other = world.pool.begin().await.unwrap();
+    sqlx::raw_sql(AssertSqlSafe(update)).execute(&mut *other).await.unwrap();
+
+    let commit = async {
+        let waiting =
+            "select count(*) from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'";
+        eventually("the change waits for the row", async || world.number(waiting).await > 0).await;
+        other.commit().await.unwrap();
+    };
+    tokio::join!(change, commit).0
+}
+
+/// Makes the order due and closes it. Like a worker, it retries after a lock or statement timeout.
+async fn close(world: &World) -> Result<(), StoreError> {
+    world.execute("update shop.orders set payment_deadline = now() - interval '1 minute'").await;
+
+    loop {
+        let reply = world.store().close_due(&[order()], &Actor::on_timeout("worker"), None).await;
+        match reply.map(|mut reply| reply.items.remove(&order())) {
+            Ok(Some(ItemReply::Locked(_))) | Err(StoreError::Slow(_)) => {}
+            result => return result.map(drop),
+        }
+    }
+}
+
+/// Records a payment of the order that a gateway has confirmed, with the same retries.
+async fn record_payment(world: &World, trade: &str) -> Result<PaymentOutcome, StoreError> {
+    let amount = Money { minor: 1999, currency: "CNY".to_owned() };
+    let paid_at = Some(OffsetDateTime::now_utc());
+    let payments = [Payment {
+        id: order(),
+        gateway: "wechat".to_owned(),
+        trade_no: trade.to_owned(),
+        receipt: Receipt { transaction_id: trade.to_owned(), paid_at, amount, combined: false },
+        refund_no: format!("overdue-{trade}"),
+    }];
+
+    loop {
+        let reply = world.store().pay(&payments, &Actor::on_timeout("worker"), None).await;
+        match reply.map(|mut reply| reply.items.remove(&order())) {
+            Ok(Some(ItemReply::Done(outcome))) => return Ok(outcome),
+            Ok(Some(ItemReply::Locked(_))) | Err(StoreError::Slow(_)) => {}
+            other => panic!("unexpected reply: {:?}", other?),
+        }
+    }
+}
