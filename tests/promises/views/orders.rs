@@ -75,3 +75,20 @@ async fn without_payment_details_the_only_payment_is_accepted_and_a_second_needs
     assert_eq!(world.number("select count(*) from refunds where state <> 'needs_person'").await, 0);
     world.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_a_time_of_payment_only_an_order_that_overdue_has_closed_is_refunded() {
+    for (ended_by_shop, refunds) in [(Some("cancelled"), 0), (Some("closed"), 0), (None, 1)] {
+        let world = shop_with_views().await;
+        match ended_by_shop {
+            Some(status) => world.execute(&format!("update shop.orders set status = '{status}'")).await,
+            None => close(&world).await.unwrap(),
+        }
+
+        record_payment(&world, "first").await.unwrap();
+
+        assert_eq!(world.number("select count(*) from refunds").await, 1);
+        assert_eq!(world.number("select count(*) from refunds where state <> 'needs_person'").await, refunds);
+        world.close().await;
+    }
+}

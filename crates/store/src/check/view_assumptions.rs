@@ -36,7 +36,7 @@ pub async fn view_assumptions(client: &Client) -> Result<Evidence, StoreError> {
         && let Some(id) = texts(client, UNDATED_PAYMENT).await?.first()
     {
         let problem = format!(
-            "is null for the paid order {id:?}, so the payment of an order that the shop cancels afterwards may be refunded as late"
+            "is null for the paid order {id:?}, so Overdue cannot tell whether an order was paid before the shop cancelled it"
         );
         let advice = "show the time of payment, or use a shop file (docs/own-tables.md#missing-columns)";
         evidence.not_verified.push(Finding::new("orders.paid_at", problem, advice));

@@ -35,7 +35,7 @@ pub struct ReportRequest<'a> {
     pub orders_max: u32,
 }
 
-/// Makes the report about this watch. It changes nothing; closes in the shop's MySQL are tried and rolled back. A shop
+/// Makes the report about this watch. It changes nothing; closes in the shop's tables are tried and rolled back. A shop
 /// that cannot be reached is an obstacle, not an error.
 pub async fn report(period: WatchPeriod, request: ReportRequest<'_>) -> Result<Report, StoreError> {
     let ReportRequest { reader, tables, records, within, orders_max } = request;

@@ -38,7 +38,7 @@ pub struct SampledChange {
 /// Number of orders in PostgreSQL that are sampled.
 const ORDERS_MAX: u32 = 5;
 
-/// Returns the sample, and the faults that it has shown. `tables` is the shop's MySQL, if that has the orders.
+/// Returns the sample, and the faults that it has shown. `tables` is the shop's database, if that has the orders.
 pub(super) async fn take(
     reader: &OrderReader,
     tables: Option<&dyn Connector>,

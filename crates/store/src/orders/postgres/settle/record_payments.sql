@@ -38,7 +38,7 @@ payment as (
 found as materialized (
     select payment.*, uses.*, joint.is_joint, payment.is_combined or joint.is_joint as combined, shop_status is not null as is_remote,
            o.status::text as status, o.transaction_id::text collate "default" as order_transaction_id, o.paid_at as order_paid_at,
-           o.created_at, o.payment_deadline,
+           o.created_at, o.payment_deadline, o.closed_at as order_closed_at,
            case when joint.is_joint then o.amount_minor::bigint else payment.amount_minor end as share_minor,
            coalesce((select m.received_at from received_payments m
                      where (m.trade_no, m.gateway, m.transaction_id)
@@ -60,7 +60,7 @@ found as materialized (
 -- The order's past: another payment that it keeps, and whether this payment certainly came after the order was paid or cancelled. A payment
 -- that is dated later than Overdue received it proves no sequence, because the gateway's clock is ahead.
 dated as materialized (
-    select found.*, kept.*, log.marked_at is not null as was_paid,
+    select found.*, kept.*, log.marked_at is not null as was_paid, log.has_ending,
            (case when is_remote
                 then paid_at > coalesce(log.marked_at, case when order_transaction_id is null then order_paid_at end) and paid_at <= received_at
                 else paid_at > order_paid_at + interval '5 seconds' end) is true as is_after_marking,
@@ -77,7 +77,8 @@ dated as materialized (
     from found
     cross join lateral (
         select max(l.at) filter (where l.to_status = 'paid') as marked_at, max(l.at) filter (where l.to_status = 'pending') as opened_at,
-               max(l.at) filter (where l.to_status = 'cancelled') as cancelled_at
+               max(l.at) filter (where l.to_status = 'cancelled') as cancelled_at,
+               bool_or(l.to_status in ('closed', 'cancelled')) is true as has_ending
         from order_log l where l.order_id = found.id) log
     left join lateral (
         select p.transaction_id as kept, p.gateway as kept_gateway, p.trade_no as kept_trade_no, p.paid_at as kept_at,
@@ -151,6 +152,11 @@ facts as materialized (
                when was_paid_in_watch is not null or coalesce(paid_at, created_at) < (
                    select greatest(date_trunc('second', switched_at), registered_at - interval '5 minutes') from order_book where is_only)
                    then 'before_start'
+               -- A view that computes `paid_at` may lack it, so an order that the shop has ended may have been paid before.
+               when order_state = 'ended' and not has_ending and (paid_at > order_closed_at) is not true
+                   and (select not pg_column_is_updatable(attrelid, attnum, false)
+                        from pg_attribute where attrelid = 'orders'::regclass and attname = 'paid_at')
+                   then 'unclear'
                when order_state <> 'ended' or status = 'closed' or shop_record = 'none' then 'current'
                when is_remote and paid_at < (select date_trunc('second', payments_stored_since) from order_book where is_only)
                    then 'before_start'
