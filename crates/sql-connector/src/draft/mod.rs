@@ -16,11 +16,13 @@ use crate::driver::{Connection, Driver, Pool, SqlError};
 pub const MALL: &str = include_str!("../../../../examples/shops/mall.toml");
 
 /// Files of known shops.
-const KNOWN: [&str; 4] = [
+const KNOWN: [&str; 6] = [
     MALL,
     include_str!("../../../../examples/shops/yudao.toml"),
     include_str!("../../../../examples/shops/litemall.toml"),
     include_str!("../../../../examples/shops/mall4j.toml"),
+    include_str!("../../../../examples/shops/oscar.toml"),
+    include_str!("../../../../examples/shops/vendure.toml"),
 ];
 
 /// Returns a shop file for this database. `url` is written into the file. With `None`, the file gets a comment instead,
