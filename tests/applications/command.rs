@@ -1,0 +1,23 @@
+//! Runs commands within a time limit.
+
+use std::process::Output;
+use std::time::Duration;
+
+use tokio::process::Command;
+use tokio::time::timeout;
+
+/// Time limit of a command or request. Installing a shop takes minutes on a busy machine.
+pub(crate) const LIMIT: Duration = Duration::from_mins(10);
+
+/// Runs a command that must succeed, and returns its standard output.
+pub(crate) async fn succeed(command: Command) -> String {
+    let output = output_of(command).await;
+    let text = String::from_utf8(output.stdout).unwrap();
+
+    assert!(output.status.success(), "{}\n{text}\n{}", output.status, String::from_utf8_lossy(&output.stderr));
+    text
+}
+
+pub(crate) async fn output_of(mut command: Command) -> Output {
+    timeout(LIMIT, command.kill_on_drop(true).output()).await.expect("the command ends").unwrap()
+}

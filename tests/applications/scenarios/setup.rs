@@ -1,0 +1,33 @@
+//! The commands with which an owner sets Overdue up.
+
+use tests::{World, shop_file_text};
+
+use crate::application::Application;
+use crate::command::succeed;
+use crate::overdue::Overdue;
+use crate::shop::Shop;
+
+pub(crate) async fn init_check_and_compare_accept_the_shop(world: &World, application: &'static Application) {
+    let shop = Shop::open(world, application).await;
+    let ids = shop.place_each(application.closed_kinds).await;
+
+    let draft = succeed(world.command(&["shop", "init", shop.database.url.as_str()])).await;
+    for line in shop_file_text(application.name).lines().filter(|line| !line.starts_with("url = ")) {
+        assert!(draft.contains(line), "the draft lacks {line:?}:\n{draft}");
+    }
+
+    let overdue = Overdue::configure(world, &shop).await;
+    overdue.check(ids.len()).await;
+
+    // Only the comparison reads all tables.
+    shop.database.execute(&format!("grant select on all tables in schema public to {}", shop.database.name)).await;
+    let mut compare = overdue.shop_command("compare");
+    compare.args(&ids);
+    let mut comparison = world.start_command(compare);
+    comparison.says("waiting for").await;
+
+    shop.cancel_each(&ids).await;
+    assert!(comparison.ended().await.success(), "the comparison has failed");
+
+    shop.close().await;
+}

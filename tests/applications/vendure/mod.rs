@@ -1,0 +1,77 @@
+//! Vendure.
+
+use tests::{World, repository};
+use tokio::process::Command;
+use tokio::sync::OnceCell;
+
+use crate::application::Application;
+use crate::command::succeed;
+use crate::scenarios::concurrency::overtake;
+use crate::scenarios::test_scenarios;
+use crate::shop::{OrderLock, Shop};
+
+const MODULES: &str = "target/applications/vendure/node_modules";
+
+static VENDURE: Application = Application {
+    name: "vendure",
+    program,
+    template: OnceCell::const_new(),
+    closed_kinds: &["plain", "last-piece", "untracked", "coupon", "free-shipping", "gross-shipping"],
+    excluded_kinds: &["cart", "card", "partly-paid", "split-line", "sellers", "surcharge", "fulfilled"],
+    // Vendure records the administrator who cancels, and a close has none.
+    allowed_differences: &["history_entry.administratorId"],
+    cancelled_orders: r#"select id::text from "order" where state = 'Cancelled'"#,
+    wrong_stock: r#"
+        select format('%s: %s allocated, %s ordered', v.sku, allocated, ordered)
+        from product_variant v, lateral (
+            select sum("stockAllocated") as allocated from stock_level where "productVariantId" = v.id
+        ) levels, lateral (
+            select coalesce(sum(l."orderPlacedQuantity"), 0) as ordered
+            from order_line l join "order" o on o.id = l."orderId"
+            where l."productVariantId" = v.id and o.state <> 'Cancelled'
+        ) lines
+        where allocated <> ordered"#,
+    sold_out: r#"select sku::text from search_index_item where sku = 'vase' and not "inStock""#,
+};
+
+test_scenarios!(VENDURE);
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cancel_that_a_close_overtakes_releases_stock_twice_unless_the_order_is_locked() {
+    // A cancel reads this table between reading and releasing the allocation of a line.
+    let pause = "begin; lock table order_line_reference";
+
+    for lock in [OrderLock::Installed, OrderLock::Missing] {
+        let world = World::new().await;
+        let shop = Shop::open_with(&world, &VENDURE, lock).await;
+        assert!(shop.pay(&shop.place("plain").await).await);
+        let id = shop.place("plain").await;
+
+        let cancel = shop.post(&format!("test/cancel/{id}")).send();
+        overtake(&world, &shop, &id, pause, cancel).await.unwrap();
+
+        let wrong_stock = shop.database.texts(VENDURE.wrong_stock).await;
+        assert_eq!(wrong_stock.is_empty(), lock == OrderLock::Installed, "{wrong_stock:?}");
+
+        shop.close().await;
+        world.close().await;
+    }
+}
+
+/// `scripts/lint` cannot check these types, because they need Vendure's declarations.
+#[tokio::test]
+async fn the_example_code_passes_the_type_checker() {
+    let mut command = Command::new(repository(MODULES).join(".bin/tsc"));
+    command.arg("--project").arg(repository("tests/applications/vendure"));
+
+    succeed(command).await;
+}
+
+fn program() -> Command {
+    let mut command = Command::new("node");
+    command.arg(repository("tests/applications/vendure/main.js"));
+    command.env("NODE_PATH", repository(MODULES));
+    // Vendure writes times in the zone of its process, and PostgreSQL writes defaults in the zone of the session.
+    command.env("TZ", "UTC").env("PGOPTIONS", "-c timezone=UTC");
+    command
+}
