@@ -46,3 +46,17 @@ async fn an_open_connection_keeps_working_after_columns_change_their_types() {
     assert_eq!(shop.state().await, "EXPIRED EXPIRED EXPIRED 100");
     shop.finish().await;
 }
+
+#[tokio::test]
+async fn a_migration_of_another_table_stops_nothing() {
+    let shop = Shop::open().await;
+    shop.execute("create table reviews (id serial); analyze").await;
+    let migration = shop.execute("begin; lock reviews").await;
+
+    shop.connector().new_orders(None).await.unwrap().poll().await.unwrap();
+    shop.close(&["1"]).await;
+
+    assert_eq!(shop.state().await, "EXPIRED UNPAID UNPAID 96");
+    drop(migration);
+    shop.finish().await;
+}

@@ -300,6 +300,7 @@ fn pages() -> Vec<String> {
         "CHANGELOG.md",
         "examples/README.md",
         "examples/shop-java/README.md",
+        "examples/shops/README.md",
         "rabbitmq/README.md",
         "tests/README.md",
     ];
