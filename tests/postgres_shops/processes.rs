@@ -76,18 +76,16 @@ async fn a_waiting_order_gets_its_reminder() {
 async fn orders_wait_for_a_migration_and_doctor_names_a_column_that_it_removed() {
     let shop = quick_shop().await;
     let process = shop.start(Vec::new()).await;
-    let mut migration = shop.execute("begin; alter table order_log rename note to remark").await;
+    let mut migration = shop.execute("begin; alter table order_log alter note type varchar(200)").await;
 
     shop.place(1).await;
     process.says("lock timeout").await;
     run(&mut migration, r#"alter table "Order" alter total type numeric(20, 2); commit"#).await;
+    shop.until_state("EXPIRED 100").await;
 
+    shop.execute("alter table order_log drop note").await;
     let doctor = String::from_utf8(shop.command(&["doctor"]).output().await.unwrap().stdout).unwrap();
     assert!(doctor.contains("line 21") && doctor.contains("note"), "{doctor}");
-    assert_eq!(shop.state().await, "UNPAID 98");
-
-    shop.execute("alter table order_log rename remark to note").await;
-    shop.until_state("EXPIRED 100").await;
     process.stop().await;
     shop.finish().await;
 }

@@ -121,7 +121,7 @@ pub(crate) async fn orders_close_before_and_after_a_migration(world: &World, app
     let overdue = Overdue::configure(world, &shop).await;
     let process = overdue.run().await;
 
-    // The first close prepares its statements for the old column types.
+    // The first close makes Overdue read the old column types.
     shop.until_cancelled(&shop.place("plain").await).await;
 
     let waiting = shop.place("plain").await;
