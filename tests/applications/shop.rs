@@ -20,7 +20,7 @@ pub(crate) struct Shop {
     process: Process,
 }
 
-/// Whether a shop uses the order lock of `examples/shops`.
+/// Presence of the order lock from `examples/shops` in a shop.
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum OrderLock {
     Installed,

@@ -61,7 +61,7 @@ impl PostgresDriver {
 
         let mut wire = Wire::new(connection, settings::select(database.settings(), time_zone));
         let search_path = catalog::search_path(self.orders_table.as_ref(), &mut wire).await.map_err(|mut error| {
-            // This is the first use of the settings, so a rejected value is not the fault of an order.
+            // The settings are first applied here, so a rejected value is not the fault of an order.
             if error.kind == ErrorKind::Refused {
                 error.kind = ErrorKind::Misconfigured;
                 error.text.push_str("; check `time_zone` and the URL's options");

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use data_encoding::HEXLOWER;
 use shop_file::Value;
 use sql_connector::ColumnKind;
 
@@ -52,7 +51,6 @@ pub(crate) fn literal(value: &Value) -> String {
     let sql = match value {
         Value::Null => "null".to_owned(),
         Value::Int(_) | Value::Unsigned(_) => value.to_string(),
-        Value::Bytes(bytes) => string(&format!("\\x{}", HEXLOWER.encode(bytes))),
         Value::Typed(value, type_name) if **value == Value::Null => format!("null::{type_name}"),
         Value::Typed(value, type_name) => format!("{}::{type_name}", string(&value.to_string())),
         _ => string(&value.to_string()),

@@ -13,14 +13,14 @@ const PAUSE_PAYMENTS: &str = "select pg_advisory_lock(1)";
 
 const CUSTOMERS: usize = 4;
 
-/// When a customer pays each order, as a share of the payment timeout. Most payments race with the close.
+/// Delay of each payment, as a share of the payment timeout. Most payments race with the close.
 const PAYMENT_DELAYS: [Option<f64>; 7] = [None, Some(0.0), Some(0.6), None, Some(0.8), Some(0.9), Some(1.0)];
 
 pub(crate) async fn stock_matches_orders_after_concurrent_checkouts_payments_and_closes(
     world: &World,
     application: &'static Application,
 ) {
-    // This order keeps the allocations above zero, where a second release would have no effect.
+    // A paid order keeps the allocations above zero, where a second release would have no effect.
     let shop = Shop::open(world, application).await;
     assert!(shop.pay(&shop.place("plain").await).await);
 

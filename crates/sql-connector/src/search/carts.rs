@@ -22,7 +22,7 @@ const INDEXES_AGE_MAX: Duration = Duration::seconds(30);
 /// Progress of the search for former carts.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Carts {
-    /// Whether `created` has an index, and when that was read.
+    /// Last result of [`is_created_indexed`], with its time.
     is_indexed: Option<(bool, Instant)>,
     polled_at: Option<OffsetDateTime>,
     /// Recent waiting orders that a poll has returned, with their time of creation.
