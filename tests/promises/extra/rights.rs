@@ -18,21 +18,22 @@ async fn all_works_under_the_roles_of_the_database() {
     let roles = DatabaseRoles::create(&world).await;
     let relay = roles.start("relay", &["run", "--only", "relay", "--listen", "127.0.0.1:0"]);
     let order = world.order("tea", Duration::from_secs(2)).await;
+
+    // These orders are due at once, so they must be paid before the sweep starts. The cancelled one is refunded.
+    let paid = world.order_at_gateway(&simulator, &[]).await;
+    assert!(simulator.ledger().pay(paid.id.as_str()));
+    let late = world.order_at_gateway(&simulator, &[]).await;
+    assert!(simulator.ledger().pay(late.id.as_str()));
+    world.cancel(&late.id).await.unwrap();
+
     let gateway = tests::wechat_environment(&simulator);
     let mut command =
         world.command(&["run", "--only", "worker,sweep", "--sweep-grace", "0s", "--sweep-every", "300ms"]);
     command.env("OVERDUE_DATABASE_URL", roles.url("worker")).envs(gateway.clone());
     let worker = world.start_command(command);
     world.becomes(&order.id, "closed").await;
-    // Found paid; refunded; looked for by the sweep.
-    let paid = world.order_at_gateway(&simulator, &[]).await;
-    assert!(simulator.ledger().pay(paid.id.as_str()));
     world.foreign().await.due_now(paid.id.as_str().as_bytes()).await;
     world.becomes(&paid.id, "paid").await;
-    let late = world.order_at_gateway(&simulator, &[]).await;
-    // Paid before anybody closes the trade.
-    assert!(simulator.ledger().pay(late.id.as_str()));
-    world.cancel(&late.id).await.unwrap();
     world.foreign().await.due_now(late.id.as_str().as_bytes()).await;
     eventually("the money is back", async || {
         world.number("select count(*) from refunds where state = 'succeeded'").await == 1
@@ -101,11 +102,11 @@ async fn all_works_under_the_roles_of_the_database() {
     assert_eq!(armed.status(), 201);
     post("/timers/receipt/A-1/fire", json!({})).await;
     assert_eq!(reqwest::get(&timer).await.unwrap().json::<Value>().await.unwrap()["state"], "fired");
-    let metrics = reqwest::get(format!("{base}/metrics")).await.unwrap().text().await.unwrap();
-    assert!(
-        metrics.contains("overdue_sample_failures_total 0") && metrics.contains("overdue_outbox_rows"),
-        "{metrics}"
-    );
+    let page = async |url: &str| reqwest::get(url).await.unwrap().text().await.unwrap();
+    let url = format!("{base}/metrics");
+    eventually("the first sample is taken", async || page(&url).await.contains("overdue_outbox_rows")).await;
+    let metrics = page(&url).await;
+    assert!(metrics.contains("overdue_sample_failures_total 0"), "{metrics}");
 
     // An endpoint that wants nothing more is stopped by the role, and let go on by the operator.
     let receiver = Receiver::start().await;
@@ -118,6 +119,7 @@ async fn all_works_under_the_roles_of_the_database() {
     let event = br#"{"id":"e","type":"order.closed"}"#;
     world.foreign().await.publish("overdue.events", "order.closed", event, BasicProperties::default()).await;
     webhooks.says("it is stopped").await;
+    receiver.answers(|_| Reply::status(204));
     let mut resume = world.command(&["webhook", "resume", "shop"]);
     assert!(resume.env("OVERDUE_DATABASE_URL", roles.url("operator")).output().await.unwrap().status.success());
 
@@ -158,8 +160,12 @@ async fn all_works_under_the_roles_of_the_database() {
     act("timer-cancel", "timer=receipt:A-8").await;
     act("audit-run", "").await;
     act("doctor-run", "").await;
-    let story = reqwest::get(format!("{base}/console/orders/{}", waiting.id)).await.unwrap().text().await.unwrap();
-    assert!(story.contains("order.close") && story.contains("received by a worker"), "{story}");
+    let url = format!("{base}/console/orders/{}", waiting.id);
+    eventually("the history shows the close and the worker's step", async || {
+        let history = page(&url).await;
+        history.contains("order.close") && history.contains("received by a worker")
+    })
+    .await;
 
     for arguments in [&["audit"][..], &["order", "show", "A-1"], &["refunds", "list"]] {
         let mut command = world.command(arguments);
