@@ -104,3 +104,32 @@ async fn a_table_that_changes_during_the_wait_does_not_count_against_the_file() 
     assert_eq!(comparison.result, Agreement::NotVerified, "{comparison:#?}");
     shop.finish().await;
 }
+
+#[tokio::test]
+async fn a_default_does_not_hide_a_wrong_reference_or_a_wrong_update() {
+    let (insert, update) = ("insert into notes select", "update notes set target = ");
+    for (definition, statement, column) in [
+        (r#"uuid primary key default gen_random_uuid() references "Order" (token)"#, insert, "token"),
+        ("uuid default gen_random_uuid()", insert, "token"),
+        (r#"bigserial references "Order""#, insert, "id"),
+        ("uuid unique default gen_random_uuid()", update, "token"),
+        ("bigserial, id serial primary key", update, "id"),
+    ] {
+        let shop = Shop::open().await;
+        let refer_to = |order: u8| format!(r#"{statement} (select {column} from "Order" where id = {order})"#);
+        shop.execute(&hook(&refer_to(2))).await;
+        shop.execute(&format!(
+            r#"create table notes (target {definition});
+               insert into notes select {column} from "Order" where id = 3;
+               create trigger hook after update on "Order" for each row execute function hook()"#
+        ))
+        .await;
+
+        let own_close = format!("set local session_replication_role = replica; {OWN_CLOSE} {}", refer_to(1));
+        let comparison = compare(&shop, &own_close).await;
+
+        assert_eq!(comparison.result, Agreement::Different, "{definition}: {comparison:#?}");
+        assert_eq!(comparison.diff.only_shop[0].table, "notes");
+        shop.finish().await;
+    }
+}

@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashSet};
 
 use connector::{CloseDiff, RowChangeKind};
-use shop_file::{Table, TableName};
+use shop_file::{KeyType, Table, TableName};
 
 use super::delta::{Changes, RowDelta};
 use super::hints::hint;
@@ -142,10 +142,14 @@ impl<'a> Matcher<'a> {
         };
 
         let definition = &pair.table.columns[column];
+        let is_added = pair.by_shop.is_some_and(|row| row.kind() == RowChangeKind::Added);
+        let is_known_uuid = definition.key_type == Some(KeyType::Uuid)
+            && [file, shop].into_iter().flatten().any(|value| self.known_values.contains(value));
+        let is_new_id = definition.is_generated_id && is_added && !is_known_uuid;
         let refers_to_new_row = definition.name.to_lowercase().ends_with("id")
             && self.generated_ids.iter().any(|(table, ids)| *table != pair.name && Some(*ids) == file.zip(shop));
 
-        definition.is_generated_id || refers_to_new_row || self.period.is_equivalent(file, shop)
+        is_new_id || refers_to_new_row || self.period.is_equivalent(file, shop)
     }
 
     fn is_random(&self, pair: &Pair<'_>, column: usize) -> bool {
