@@ -131,3 +131,22 @@ async fn a_draft_quotes_names_and_leaves_out_the_tables_of_overdue() {
     assert!(!draft.contains("order_items"), "{draft}");
     shop.finish().await;
 }
+
+#[tokio::test]
+async fn a_waiting_order_without_a_time_is_reported_and_a_cart_is_not() {
+    for column in ["id", "token"] {
+        let shop = Shop::open().await;
+        if column == "token" {
+            shop.use_uuids();
+        }
+        shop.execute(r#"update "Order" set "placedAt" = null where id <= 2"#).await;
+        shop.execute(r#"update "Order" set "orderStatus" = 'CART' where id = 2"#).await;
+
+        let faults = faults(&shop.check().await);
+
+        let ids = shop.texts(&format!(r#"select {column} from "Order" where id <= 2 order by id"#)).await;
+        assert!(faults.contains(&format!("order {} cannot be closed", ids[0])), "{column}: {faults}");
+        assert!(!faults.contains(&format!("order {} ", ids[1])), "{column}: {faults}");
+        shop.finish().await;
+    }
+}

@@ -44,10 +44,7 @@ async fn a_parameter_has_the_value_and_type_of_its_column() {
 #[tokio::test]
 async fn a_uuid_can_be_the_id_and_other_texts_find_no_order() {
     let shop = Shop::open().await;
-    shop.edit("id = \"id\"", "id = \"token\"");
-    shop.edit(r#"select "orderId""#, "select token");
-    shop.edit(r#"where "orderId" in"#, r#"join "Order" o on o.id = "orderId" where token in"#);
-    shop.edit("values (:order_id,", "values (0,");
+    shop.use_uuids();
     let token = shop.texts(r#"select token from "Order" where id = 2"#).await.remove(0);
 
     assert_eq!(faults(&shop.check().await), "");

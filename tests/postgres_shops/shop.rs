@@ -99,6 +99,14 @@ impl Shop {
         self.write_file(&self.file_text().replace(from, to));
     }
 
+    /// Makes `token` the ID in the file.
+    pub(crate) fn use_uuids(&self) {
+        self.edit("id = \"id\"", "id = \"token\"");
+        self.edit(r#"select "orderId""#, "select token");
+        self.edit(r#"where "orderId" in"#, r#"join "Order" o on o.id = "orderId" where token in"#);
+        self.edit("values (:order_id,", "values (0,");
+    }
+
     pub(crate) fn append(&self, text: &str) {
         self.write_file(&(self.file_text() + text + "\n"));
     }

@@ -96,8 +96,9 @@ pub(crate) async fn newest_ids(
     let (id, table) = (&file.orders.id.text, &file.orders.table.text);
     let age = if columns.has_numeric_ids() { id } else { &file.orders.created.text };
 
-    // Carts may have no time yet, and PostgreSQL sorts nulls as the highest values.
-    let condition = format!("({condition}\n) and ({age}\n) is not null");
+    // Carts may have no time yet, and PostgreSQL sorts nulls as the highest values. A waiting order without a time is
+    // a fault, and is returned so that the check reports it.
+    let condition = format!("({condition}\n) and (({age}\n) is not null or ({}\n))", file.orders.waiting.text);
     let sql = format!("select {id}\n from {table}\n where {condition} order by {age}\n desc limit {orders_max}");
     Ok(Query::new(&sql).rows(connection).await?.iter().filter_map(Row::order_id).collect())
 }
