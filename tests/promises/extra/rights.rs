@@ -19,7 +19,7 @@ async fn all_works_under_the_roles_of_the_database() {
     let relay = roles.start("relay", &["run", "--only", "relay", "--listen", "127.0.0.1:0"]);
     let order = world.order("tea", Duration::from_secs(2)).await;
 
-    // These orders are due at once, so they must be paid before the sweep starts. The cancelled one is refunded.
+    // Both orders are due at once, so they must be paid before the sweep starts. The cancelled one is refunded.
     let paid = world.order_at_gateway(&simulator, &[]).await;
     assert!(simulator.ledger().pay(paid.id.as_str()));
     let late = world.order_at_gateway(&simulator, &[]).await;
