@@ -97,7 +97,7 @@ impl State {
 }
 
 /// Returns 128 random bits in hexadecimal.
-pub(crate) fn random_word() -> Result<String> {
+pub fn random_word() -> Result<String> {
     let mut bytes = [0; 16];
     getrandom::fill(&mut bytes)?;
     Ok(HEXLOWER.encode(&bytes))

@@ -1,16 +1,20 @@
 //! The command line: all subcommands with their help texts, and the function that runs each.
 
+use std::path::{Path, PathBuf};
+
 use clap::builder::styling::{AnsiColor, Styles};
 use clap::{CommandFactory, Parser, Subcommand};
 
 use crate::commands::{
-    audit, console_password, gateway, healthcheck, late_payments, manual, migrate, order, parked, prune, publish,
-    refunds, shop, stock, timer, topology, vectors, watch, webhook,
+    audit, console_password, gateway, healthcheck, late_payments, manual, migrate, notify, order, parked, prune,
+    publish, refunds, settings, shop, stock, timer, topology, vectors, watch, webhook,
 };
 use crate::failure::{EXIT_CODES, Failure};
+use crate::installed::Invocation;
 use crate::private_servers::supervisor;
-use crate::settings::{AuthoritySettings, LogSettings};
-use crate::{demo, dev, doctor, run};
+use crate::settings::env::{self, ArgExt as _};
+use crate::settings::{AuthoritySettings, LogSettings, SETTINGS_DIR};
+use crate::{demo, dev, doctor, run, setup};
 
 /// Location of the pages that messages name.
 const MANUAL: &str = "Manual:
@@ -26,6 +30,8 @@ pub(crate) struct Cli {
     pub(crate) log: LogSettings,
     #[command(flatten)]
     pub(crate) authorities: AuthoritySettings,
+    #[arg(long, variable = env::OVERDUE_SETTINGS_DIR, global = true, hide = true, default_value = SETTINGS_DIR)]
+    pub(crate) settings_dir: PathBuf,
     #[command(subcommand)]
     pub(crate) command: Command,
 }
@@ -34,6 +40,10 @@ pub(crate) struct Cli {
 pub(crate) enum Command {
     /// Run Overdue with a private PostgreSQL and RabbitMQ, for development
     Dev(Box<dev::Args>),
+    /// Install or upgrade Overdue on this machine, or apply changed settings. Needs the Debian package and root
+    Setup(Box<setup::Args>),
+    /// Print the effective settings and their sources, without secrets
+    Settings(Box<settings::Args>),
     /// Apply the database schema of this version
     Migrate(migrate::Args),
     /// Create, verify or print the exchanges, queues and bindings that Overdue needs in RabbitMQ
@@ -79,6 +89,8 @@ pub(crate) enum Command {
     Doctor(Box<doctor::Args>),
     /// Check that orders, payments, stock and messages match; exit 1 if a rule is broken
     Audit(audit::Args),
+    /// Run `doctor` and `audit`, and pass their findings to a command if they have changed
+    Notify(notify::Args),
     /// Start a watch, or report what Overdue would have done during it; exit 1 if something blocks going live
     Watch(Box<watch::Args>),
     /// End the watch, so that Overdue closes orders. Shows what will close; exit 1 if there are blockers
@@ -116,9 +128,27 @@ impl Command {
         )
     }
 
-    pub(crate) async fn run(self) -> Result<(), Failure> {
+    /// Returns true if the installed settings are the command's defaults. `dev` and `demo` must not touch that
+    /// deployment, `setup` and `settings` read the files themselves, and `notify` leaves that to its checks.
+    pub(crate) fn uses_installed_settings(&self) -> bool {
+        self.uses_servers()
+            && !matches!(self, Self::Dev(_) | Self::Demo(_) | Self::Setup(_) | Self::Settings(_) | Self::Notify(_))
+    }
+
+    /// Returns the shop file that the command has as a positional argument.
+    pub(crate) fn shop_file(&self) -> Option<&Path> {
+        let Self::Shop(args) = self else { return None };
+        match &**args {
+            shop::Args::Check { file, .. } | shop::Args::Compare { file, .. } => Some(file),
+            shop::Args::Init { .. } | shop::Args::Service(_) => None,
+        }
+    }
+
+    pub(crate) async fn run(self, invocation: &Invocation) -> Result<(), Failure> {
         match self {
             Self::Dev(args) => dev::run(*args).await,
+            Self::Setup(args) => Box::pin(setup::run(&args, invocation)).await,
+            Self::Settings(args) => settings::run(&args, invocation, Cli::command()),
             Self::Migrate(args) => migrate::run(&args).await,
             Self::Topology(args) => topology::run(args).await,
             Self::Run(args) => run::run(&args).await,
@@ -136,6 +166,7 @@ impl Command {
             Self::Shop(args) => shop::run(*args).await,
             Self::Doctor(args) => doctor::run(&args).await,
             Self::Audit(args) => audit::run(&args).await,
+            Self::Notify(args) => notify::run(&args, invocation).await,
             Self::Watch(args) => watch::run(&args).await,
             Self::GoLive(args) => watch::go_live::run(&args).await,
             Self::Vectors(args) => vectors::run(&args),

@@ -10,6 +10,7 @@ mod evidence_text;
 mod failure;
 mod gateway_checks;
 mod gateways;
+mod installed;
 mod log_filter;
 mod order_location;
 mod output;
@@ -19,6 +20,7 @@ mod renewed_gateway;
 mod run;
 mod servers;
 mod settings;
+mod setup;
 mod telemetry;
 mod vectors;
 mod watch_report;
@@ -27,6 +29,7 @@ use std::process::ExitCode;
 
 use crate::cli::{Cli, Command};
 use crate::failure::Failure;
+use crate::installed::Invocation;
 use crate::settings::{CommandLine, LogFormat};
 
 #[tokio::main]
@@ -35,10 +38,16 @@ async fn main() -> ExitCode {
 }
 
 async fn execute() -> Result<(), Failure> {
-    let CommandLine { settings: cli, exposed_flags } = settings::parse_command_line::<Cli>();
+    let CommandLine { settings: cli, exposed_flags, definition, matches } = settings::parse_command_line::<Cli>();
     if cli.log.format == LogFormat::Json {
         output::print_json_lines();
     }
+
+    let invocation = Invocation::new(&definition, &matches, &cli.settings_dir, cli.command.shop_file());
+    if cli.command.uses_installed_settings() {
+        installed::apply(&invocation)?;
+    }
+
     // rustls needs the process to choose a provider before the first TLS connection.
     let _ = rustls::crypto::ring::default_provider().install_default();
     // The company's certificate authorities are installed before telemetry, because an HTTP client reads them when it
@@ -52,7 +61,7 @@ async fn execute() -> Result<(), Failure> {
     for reason in ignored {
         tracing::warn!(reason, "a certificate in the file of authorities (--ca-file, OVERDUE_CA_FILE) is ignored");
     }
-    let outcome = cli.command.run().await;
+    let outcome = cli.command.run(&invocation).await;
     telemetry.finish();
     outcome
 }

@@ -20,6 +20,14 @@ pub struct BrokerUser {
     pub tags: &'static str,
 }
 
+impl BrokerUser {
+    /// Returns the entry of a definitions file that gives these rights to the user `name`.
+    #[must_use]
+    pub fn permission(&self, name: &str, vhost: &str) -> Value {
+        json!({ "user": name, "vhost": vhost, "configure": self.configure, "write": self.write, "read": self.read })
+    }
+}
+
 const NOTHING: &str = "^$";
 const ALL: &str = "^overdue[.]";
 
@@ -49,12 +57,7 @@ pub fn users() -> [BrokerUser; 6] {
 /// Returns the users as a definitions file for this virtual host. They cannot log in before they have a password.
 #[must_use]
 pub fn user_definitions(vhost: &str) -> Value {
-    let permissions = users().map(|user| {
-        json!({
-            "user": user.name, "vhost": vhost,
-            "configure": user.configure, "write": user.write, "read": user.read,
-        })
-    });
+    let permissions = users().map(|user| user.permission(user.name, vhost));
     let users = users().map(|user| json!({ "name": user.name, "password_hash": "", "tags": user.tags }));
     json!({ "users": users, "permissions": permissions })
 }

@@ -1,5 +1,5 @@
-//! The subcommands of `overdue`, except `run`, `doctor` and `demo`, which are modules beside this one. `cli.rs` calls
-//! them. The private modules are parts of `publish` (`id_list`, `csv_quotes`) and of `shop` (`shop_service`, whose
+//! The subcommands of `overdue`, except `run`, `doctor`, `setup`, `dev` and `demo`, which are modules beside this one.
+//! The private modules are parts of `publish` (`id_list`, `csv_quotes`) and of `shop` (`shop_service`, whose
 //! report `gateway` also uses).
 
 pub(crate) mod audit;
@@ -11,11 +11,13 @@ mod id_list;
 pub(crate) mod late_payments;
 pub(crate) mod manual;
 pub(crate) mod migrate;
+pub(crate) mod notify;
 pub(crate) mod order;
 pub(crate) mod parked;
 pub(crate) mod prune;
 pub(crate) mod publish;
 pub(crate) mod refunds;
+pub(crate) mod settings;
 pub(crate) mod shop;
 mod shop_service;
 pub(crate) mod stock;

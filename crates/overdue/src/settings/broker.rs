@@ -9,7 +9,7 @@ use secrecy::SecretString;
 
 use super::duration::{HumanDuration, positive_up_to_a_day};
 use super::env::{self, ArgExt as _};
-use super::secret::{DEV_ADVICE, bare_url, value_or_file};
+use super::secret::{URL_ADVICE, bare_url, value_or_file};
 use crate::failure::Failure;
 
 #[derive(Debug, Clone, Args)]
@@ -46,7 +46,7 @@ impl BrokerSettings {
     pub(crate) fn url(&self) -> Result<SecretString, Failure> {
         let variables = [env::OVERDUE_AMQP_URL, env::OVERDUE_AMQP_URL_FILE];
         let url = value_or_file(&self.amqp_url, &self.amqp_url_file, variables)?.map(bare_url);
-        url.ok_or_else(|| Failure::settings("this command needs --amqp-url (OVERDUE_AMQP_URL)").with_advice(DEV_ADVICE))
+        url.ok_or_else(|| Failure::settings("this command needs --amqp-url (OVERDUE_AMQP_URL)").with_advice(URL_ADVICE))
     }
 
     /// Returns true if the settings name a broker.

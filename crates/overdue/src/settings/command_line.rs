@@ -2,6 +2,7 @@
 //! things: values of variables are trimmed, errors name the variable and hide passwords, and secrets that were passed
 //! as flags are reported. An argument counts as a secret if it has `hide_env_values`.
 
+use std::collections::BTreeMap;
 use std::env::var_os;
 use std::ffi::{OsStr, OsString};
 
@@ -12,7 +13,7 @@ use clap::{Arg, ArgMatches, Args, Command, CommandFactory, Error, FromArgMatches
 use text::bare;
 use url::Url;
 
-use super::env::OVERDUE_LOG_FORMAT;
+use super::env::{self, OVERDUE_LOG_FORMAT};
 use crate::failure::Failure;
 use crate::output::{print_error, print_json_lines};
 
@@ -26,8 +27,7 @@ pub(crate) fn parse_command_line<T: CommandFactory + FromArgMatches>() -> Comman
             error.exit();
         }
         print_json_lines();
-        let text = error.render().to_string();
-        print_error(text.strip_prefix("error: ").unwrap_or(&text).trim_end());
+        print_error(&message_of(&error));
         std::process::exit(error.exit_code())
     })
 }
@@ -36,6 +36,28 @@ pub(crate) fn parse_command_line<T: CommandFactory + FromArgMatches>() -> Comman
 pub(crate) fn parse_flags<T: Args>(flags: Vec<OsString>) -> Result<T, Error> {
     let command = T::augment_args(Command::new("settings").no_binary_name(true));
     T::from_arg_matches(&command.mut_args(|argument| argument.env(Resettable::Reset)).try_get_matches_from(flags)?)
+}
+
+/// Parses settings from these variables instead of those of the process.
+pub(crate) fn from_variables<T: Args>(variables: &BTreeMap<String, String>) -> Result<T, Failure> {
+    let mut command = T::augment_args(Command::new("settings"));
+    command.build();
+
+    let (mut flags, mut sources) = (Vec::new(), Vec::new());
+    for argument in command.get_arguments() {
+        if let Some((name, value)) = env::name_of(argument).and_then(|name| variables.get_key_value(name)) {
+            let value = if argument.is_hide_env_values_set() { value.clone() } else { trimmed(argument, value) };
+            flags.push(format!("--{}={value}", argument.get_long().unwrap_or_default()).into());
+            sources.push((argument.to_string(), name.clone()));
+        }
+    }
+
+    parse_flags(flags).map_err(|error| Failure::settings(message_of(&with_variable(error, &sources))))
+}
+
+/// Returns the text of an error without clap's prefix.
+fn message_of(error: &Error) -> String {
+    error.render().to_string().trim_start_matches("error: ").trim_end().to_owned()
 }
 
 /// Returns the settings that apply without flags and variables.
@@ -56,11 +78,13 @@ fn wants_json(arguments: &[OsString], variable: Option<OsString>) -> bool {
 }
 
 /// Parsed command line.
-#[derive(Debug)]
 pub(crate) struct CommandLine<T> {
     pub(crate) settings: T,
     /// Flags with a secret, which every user of this machine can read in the list of processes.
     pub(crate) exposed_flags: Vec<String>,
+    /// Definition of all commands and arguments.
+    pub(crate) definition: Command,
+    pub(crate) matches: ArgMatches,
 }
 
 fn parse<T: CommandFactory + FromArgMatches>(arguments: &[OsString]) -> Result<CommandLine<T>, Error> {
@@ -73,7 +97,7 @@ fn parse<T: CommandFactory + FromArgMatches>(arguments: &[OsString]) -> Result<C
     let matches = command.try_get_matches_from_mut(arguments);
     let parsed = matches.and_then(|matches| {
         let exposed_flags = exposed_flags(&command, &matches);
-        T::from_arg_matches(&matches).map(|settings| CommandLine { settings, exposed_flags })
+        Ok(CommandLine { settings: T::from_arg_matches(&matches)?, exposed_flags, definition: original, matches })
     });
     parsed.map_err(|error| with_variable(error, &from_variables))
 }
@@ -107,16 +131,11 @@ fn with_trimmed_variables(command: Command, variable: &dyn Fn(&OsStr) -> Option<
     let command = command.mut_args(|argument| {
         let Some(value) = argument.get_env().and_then(variable) else { return argument };
         let text = value.to_string_lossy();
-        let trimmed = match argument.get_value_delimiter() {
-            Some(delimiter) => bare(&text).split(delimiter).map(bare).collect::<Vec<_>>().join(&delimiter.to_string()),
-            None => bare(&text).to_owned(),
-        };
-        // A pair of quotes is an empty value. Blanks alone are passed on, so that the error names the variable.
-        let is_blank = text.trim().is_empty();
-        let is_pair_of_quotes = trimmed.is_empty() && !is_blank;
-        if value.is_empty() || is_pair_of_quotes {
+        let trimmed = trimmed(&argument, &text);
+
+        if !env::is_set(&text) {
             argument.env(Resettable::Reset)
-        } else if trimmed == text || is_blank || argument.is_hide_env_values_set() {
+        } else if trimmed == text || text.trim().is_empty() || argument.is_hide_env_values_set() {
             argument
         } else {
             // clap would read the untrimmed variable, so the variable is detached and the trimmed value becomes the
@@ -127,6 +146,14 @@ fn with_trimmed_variables(command: Command, variable: &dyn Fn(&OsStr) -> Option<
         }
     });
     command.mut_subcommands(|command| with_trimmed_variables(command, variable))
+}
+
+/// Removes line ends, blanks and quotes around a value, and around each entry of a list.
+fn trimmed(argument: &Arg, text: &str) -> String {
+    match argument.get_value_delimiter() {
+        Some(delimiter) => bare(text).split(delimiter).map(bare).collect::<Vec<_>>().join(&delimiter.to_string()),
+        None => bare(text).to_owned(),
+    }
 }
 
 /// Returns a pair for each argument whose value comes from a variable: the argument as clap writes it in errors

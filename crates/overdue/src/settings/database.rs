@@ -9,7 +9,7 @@ use secrecy::SecretString;
 
 use super::duration::{HumanDuration, positive_up_to_a_day};
 use super::env::{self, ArgExt as _};
-use super::secret::{DEV_ADVICE, bare_url, value_or_file};
+use super::secret::{URL_ADVICE, bare_url, value_or_file};
 use crate::failure::Failure;
 
 #[derive(Debug, Clone, Args)]
@@ -44,11 +44,16 @@ impl DatabaseSettings {
         self.database_url.is_some() || self.database_url_file.is_some()
     }
 
-    pub(crate) fn url(&self) -> Result<DatabaseUrl, Failure> {
+    /// Returns the URL as it was given.
+    pub(crate) fn url_text(&self) -> Result<Option<SecretString>, Failure> {
         let variables = [env::OVERDUE_DATABASE_URL, env::OVERDUE_DATABASE_URL_FILE];
-        let url = value_or_file(&self.database_url, &self.database_url_file, variables)?.map(bare_url);
+        Ok(value_or_file(&self.database_url, &self.database_url_file, variables)?.map(bare_url))
+    }
+
+    pub(crate) fn url(&self) -> Result<DatabaseUrl, Failure> {
+        let url = self.url_text()?;
         let needed =
-            || Failure::settings("this command needs --database-url (OVERDUE_DATABASE_URL)").with_advice(DEV_ADVICE);
+            || Failure::settings("this command needs --database-url (OVERDUE_DATABASE_URL)").with_advice(URL_ADVICE);
         Ok(DatabaseUrl::parse(&url.ok_or_else(needed)?)?.kept_in(self.database_url_file.clone()))
     }
 }

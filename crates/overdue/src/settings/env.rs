@@ -2,7 +2,10 @@
 //! defaults are declared with the flags, in the other files of this folder. A test checks that error messages and
 //! documents name only these variables.
 
+use std::any::TypeId;
+use std::collections::BTreeMap;
 use std::fmt;
+use std::path::PathBuf;
 
 use clap::Arg;
 
@@ -60,6 +63,8 @@ variables! {
 
 // Process
 variables! {
+    /// Folder with the installed settings, which commands use unless a server's URL is given.
+    OVERDUE_SETTINGS_DIR,
     /// Roles to run; by default all that the settings allow. `api` and `console` need `--listen`.
     OVERDUE_ONLY,
     /// Time allowed for the roles to finish their work after SIGTERM or SIGINT.
@@ -263,6 +268,9 @@ pub(crate) const PREFIX: &str = "OVERDUE_";
 /// (`previous_accounts.rs`).
 pub(crate) const PREVIOUS_PREFIX: &str = "OVERDUE_PREVIOUS_";
 
+/// Prefix of the variables that describe the shop.
+pub(crate) const SHOP_PREFIX: &str = "OVERDUE_SHOP_";
+
 /// Variables without an effect, which deployments may still set. `overdue run` warns about them.
 const IGNORED: [&str; 20] = [
     "OVERDUE_DATABASE_CONNECT_TIMEOUT",
@@ -290,6 +298,38 @@ const IGNORED: [&str; 20] = [
 /// Returns the variables that are set but have no effect.
 pub(crate) fn ignored() -> impl Iterator<Item = &'static str> {
     IGNORED.into_iter().filter(|name| std::env::var_os(name).is_some_and(|value| !value.is_empty()))
+}
+
+/// Returns the variables of this process that are set.
+pub(crate) fn current() -> BTreeMap<String, String> {
+    let all = std::env::vars_os().map(|(name, value)| (name.display().to_string(), value.display().to_string()));
+    all.filter(|(_, value)| is_set(value)).collect()
+}
+
+/// Returns false for an empty value or a pair of quotes. Blanks count as set, so that an error names the variable.
+pub(crate) fn is_set(value: &str) -> bool {
+    if value.trim().is_empty() { !value.is_empty() } else { !text::bare(value).is_empty() }
+}
+
+/// Returns true for equal names, and for those of a secret and of its file.
+pub(crate) fn is_same_setting(name: &str, other: &str) -> bool {
+    name.trim_end_matches("_FILE") == other.trim_end_matches("_FILE")
+}
+
+/// Returns the name of an argument's variable.
+pub(crate) fn name_of(argument: &Arg) -> Option<&str> {
+    argument.get_env()?.to_str()
+}
+
+/// Returns true if an argument takes paths.
+pub(crate) fn is_path(argument: &Arg) -> bool {
+    argument.get_value_parser().type_id() == TypeId::of::<PathBuf>()
+}
+
+/// Returns the paths in the value of such an argument.
+pub(crate) fn paths_in(argument: &Arg, value: &str) -> Vec<PathBuf> {
+    let parts = value.split(|character| Some(character) == argument.get_value_delimiter());
+    parts.map(|path| text::bare(path).into()).collect()
 }
 
 /// Extension of clap that allows `#[arg(variable = …)]`.

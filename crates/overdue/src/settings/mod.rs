@@ -31,7 +31,7 @@ mod webhooks;
 
 pub(crate) use self::authorities::AuthoritySettings;
 pub(crate) use self::broker::{BrokerSettings, ManagementSettings};
-pub(crate) use self::command_line::{CommandLine, defaults, parse_command_line};
+pub(crate) use self::command_line::{CommandLine, defaults, from_variables, parse_command_line};
 pub(crate) use self::console::ConsoleSettings;
 pub(crate) use self::database::DatabaseSettings;
 pub(crate) use self::duration::{HumanDuration, duration, positive};
@@ -55,3 +55,6 @@ pub(crate) use self::shop::ShopSettings;
 pub(crate) use self::timers::{TimerKinds, TimerSettings, timer_kind};
 pub(crate) use self::webhooks::{WebhookSettings, topology};
 pub(crate) use shop_database::ShopDatabaseSettings;
+
+/// Folder with the settings of the systemd units.
+pub(crate) const SETTINGS_DIR: &str = "/etc/overdue";

@@ -1,6 +1,7 @@
 //! Secrets that are set either directly or as the path of a file, such as `OVERDUE_AMQP_URL` and
 //! `OVERDUE_AMQP_URL_FILE`.
 
+use std::fmt::Display;
 use std::path::{Path, PathBuf};
 
 use secrecy::{ExposeSecret, SecretString};
@@ -9,7 +10,8 @@ use super::env::Variable;
 use crate::failure::Failure;
 
 /// Advice if the URL of a server is not set.
-pub(super) const DEV_ADVICE: &str = r#"To connect to a running `overdue dev`, run: eval "$(overdue dev env)""#;
+pub(super) const URL_ADVICE: &str = r#"To use the settings of `overdue setup`, run it as root and without URLs.
+To connect to a running `overdue dev`, run: eval "$(overdue dev env)""#;
 
 /// Returns the secret, or the content of the file that holds it, without a final line end. The last argument has the
 /// variables of the secret and of its file, for error messages.
@@ -34,7 +36,7 @@ pub(super) fn bare_url(url: SecretString) -> SecretString {
 }
 
 /// Fails if a setting seems to hold a key instead of its path, so that no later error prints the key.
-pub(crate) fn check_is_path(name: Variable, file: &Path) -> Result<(), Failure> {
+pub(crate) fn check_is_path(name: impl Display, file: &Path) -> Result<(), Failure> {
     let text = file.to_string_lossy();
     let is_api_key = text.len() >= 32 && !text.contains(['/', '.']);
     let is_rsa_key = text.len() > 300 || text.contains("-----BEGIN");

@@ -67,11 +67,13 @@ impl ShopDatabaseSettings {
     }
 
     /// Returns `None` if neither flag nor variable sets the URL.
-    fn parsed<T>(&self, parse: Parse<T>) -> Result<Option<T>, Failure> {
+    pub(crate) fn url_text(&self) -> Result<Option<SecretString>, Failure> {
         let variables = [env::OVERDUE_SHOP_DATABASE_URL, env::OVERDUE_SHOP_DATABASE_URL_FILE];
-        let url = value_or_file(&self.shop_database_url, &self.shop_database_url_file, variables)?.map(bare_url);
+        Ok(value_or_file(&self.shop_database_url, &self.shop_database_url_file, variables)?.map(bare_url))
+    }
 
-        let parsed = url.as_ref().map(parse).transpose();
+    fn parsed<T>(&self, parse: Parse<T>) -> Result<Option<T>, Failure> {
+        let parsed = self.url_text()?.as_ref().map(parse).transpose();
         parsed.map_err(|mistake| Failure::settings(format!("{}: {mistake}", env::OVERDUE_SHOP_DATABASE_URL)))
     }
 

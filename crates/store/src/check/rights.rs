@@ -2,7 +2,7 @@
 //! these rights: `grant_roles` runs it, and `missing_rights` parses its `grant` statements and compares them with the
 //! database.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::LazyLock;
 
 use database::Client;
@@ -27,6 +27,19 @@ const ROLES: &str = include_str!("../../../../docs/database-roles.sql");
 /// roles.
 pub async fn grant_roles(client: &Client) -> Result<(), StoreError> {
     Ok(client.within(async |client| client.batch_execute(ROLES).await).await?)
+}
+
+/// Returns the names of all roles.
+#[must_use]
+pub fn role_names() -> Vec<&'static str> {
+    rights().iter().map(|right| right.role).collect::<BTreeSet<_>>().into_iter().collect()
+}
+
+/// Returns true if the roles were granted rights in this database, which an upgrade must then complete.
+pub async fn uses_roles(client: &Client) -> Result<bool, StoreError> {
+    let grants = "select from pg_class, aclexplode(relacl)
+                  where oid = to_regclass('overdue_migrations') and pg_get_userbyid(grantee)::text = any($1)";
+    Ok(!client.query(grants, &[&role_names()]).await?.is_empty())
 }
 
 /// Finds rights that the roles of `docs/database-roles.sql` lack, if they are used in this database.

@@ -1,0 +1,70 @@
+//! `overdue notify`: passes the findings of `doctor` and `audit` to a command of the owner when they change.
+
+mod report;
+
+use std::ffi::OsString;
+use std::path::PathBuf;
+use std::process::Stdio;
+use std::time::Duration;
+
+use anyhow::{Context as _, ensure};
+use tokio::io::AsyncWriteExt as _;
+use tokio::process::Command;
+
+use self::report::Report;
+use crate::failure::Failure;
+use crate::installed::Invocation;
+use crate::output::print;
+
+/// Time that the owner's command may take.
+const SEND_TIMEOUT: Duration = Duration::from_mins(2);
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    /// File that stores the findings of the last message
+    #[arg(long, default_value = "/var/lib/overdue/notified", value_name = "FILE")]
+    state_file: PathBuf,
+    /// Send a message even if nothing has changed, to test the command
+    #[arg(long)]
+    always: bool,
+    /// Program and arguments. The program reads the message from standard input; its first line is a summary
+    #[arg(required = true, trailing_var_arg = true)]
+    command: Vec<OsString>,
+}
+
+pub(crate) async fn run(args: &Args, invocation: &Invocation) -> Result<(), Failure> {
+    let report = Report::collect(&invocation.flags).await;
+    let state = report.state();
+
+    if !args.always && std::fs::read_to_string(&args.state_file).is_ok_and(|sent| sent == state) {
+        print("the findings have not changed");
+        return Ok(());
+    }
+
+    send(&args.command, &report.message()).await.map_err(|error| {
+        Failure::other(format!("{}: {error:#}; the next run tries again", args.command[0].display()))
+    })?;
+    print(format_args!("sent: {}", report.summary()));
+
+    // The state is stored last, so that a crash repeats a message instead of losing it.
+    let folder = args.state_file.parent().map_or(Ok(()), std::fs::create_dir_all);
+    let stored = folder.map_err(Into::into).and_then(|()| local::write_private(&args.state_file, state));
+    stored.map_err(|error| Failure::other(format!("{error:#}; name a writable file with --state-file")))
+}
+
+async fn send(command: &[OsString], message: &str) -> anyhow::Result<()> {
+    let started = Command::new(&command[0]).args(&command[1..]).stdin(Stdio::piped()).kill_on_drop(true).spawn();
+    let mut child = started.context("cannot run it (a script must be executable, and begin with #!/bin/sh)")?;
+
+    let finished = async {
+        // A write error is ignored, because the program may read only the first line.
+        if let Some(mut input) = child.stdin.take() {
+            let _ = input.write_all(message.as_bytes()).await;
+        }
+        child.wait().await
+    };
+
+    let status = tokio::time::timeout(SEND_TIMEOUT, finished).await.context("it did not finish")??;
+    ensure!(status.success(), "it ended with {status}");
+    Ok(())
+}

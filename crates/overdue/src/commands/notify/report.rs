@@ -1,0 +1,149 @@
+//! Findings for a notification. Each check runs as a process of its own, so that an invalid setting, a crash or a hang
+//! becomes a finding too.
+
+use std::time::Duration;
+
+use anyhow::{Context as _, anyhow};
+use finding::{Diagnosis, Finding};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use tokio::process::Command;
+
+use crate::evidence_text;
+use crate::installed::Variables;
+
+/// Time that one check may take.
+const CHECK_TIMEOUT: Duration = Duration::from_mins(10);
+
+/// Units of the ages in findings.
+const TIME_UNITS: [&str; 4] = ["ms", "s", "min", "h"];
+
+/// Results of all checks.
+#[derive(Default)]
+pub(super) struct Report {
+    findings: Vec<Finding>,
+    /// Refunds and parked messages that wait for an operator. A new one is a change, although its finding exists.
+    waiting: Vec<String>,
+}
+
+#[derive(Deserialize)]
+struct Audit {
+    checks: Vec<Rule>,
+}
+
+#[derive(Deserialize)]
+struct Rule {
+    rule: String,
+    violations: u64,
+}
+
+#[derive(Deserialize)]
+struct Refund {
+    refund_no: String,
+}
+
+#[derive(Deserialize)]
+struct ParkedGroup {
+    reason: String,
+    messages: u64,
+}
+
+impl Report {
+    /// Runs the checks with these settings, in addition to those of the environment.
+    pub(super) async fn collect(settings: &Variables) -> Self {
+        let mut report = Self::default();
+
+        match query::<Diagnosis>(&["doctor"], settings).await {
+            Ok(diagnosis) => report.findings = diagnosis.findings,
+            Err(failure) => report.findings.push(failure),
+        }
+        if let Err(failure) = report.add_records(settings).await {
+            report.findings.push(failure);
+        }
+        report
+    }
+
+    async fn add_records(&mut self, settings: &Variables) -> Result<(), Finding> {
+        let list = ["refunds", "list", "--state=needs_person", "--limit=100000"];
+        let refunds: Vec<Refund> = query(&list, settings).await?;
+        self.waiting.extend(refunds.into_iter().map(|refund| refund.refund_no));
+
+        let parked: Vec<ParkedGroup> = query(&["parked", "groups"], settings).await?;
+        self.waiting.extend(parked.iter().map(|group| format!("{} {}", group.reason, group.messages)));
+
+        let audit: Audit = query(&["audit"], settings).await?;
+        for Rule { rule, violations } in audit.checks.iter().filter(|check| check.violations > 0) {
+            let problem = format!("the rule \"{rule}\" is broken by {violations} rows");
+            self.findings.push(Finding::new("audit", problem, "`overdue audit` lists examples"));
+        }
+        Ok(())
+    }
+
+    /// Returns a text that changes when a message is due. Ages and counts are left out, because they change with every
+    /// run while a fault lasts.
+    pub(super) fn state(&self) -> String {
+        let is_figure = |word: &str| {
+            word.contains(|character: char| character.is_ascii_digit())
+                || TIME_UNITS.contains(&word.trim_end_matches([',', ';', ')']))
+        };
+        let without_figures = |Finding { object, problem, .. }: &Finding| {
+            let words: Vec<&str> = problem.split_whitespace().filter(|word| !is_figure(word)).collect();
+            format!("{object}: {}", words.join(" "))
+        };
+
+        let mut lines: Vec<String> = self.findings.iter().map(without_figures).chain(self.waiting.clone()).collect();
+        lines.sort();
+        lines.join("\n")
+    }
+
+    pub(super) fn summary(&self) -> String {
+        let host = whoami::hostname().unwrap_or_else(|_| "this machine".to_owned());
+
+        match self.findings.len() {
+            0 => format!("Overdue on {host}: no faults found"),
+            1 => format!("Overdue on {host}: 1 fault found"),
+            count => format!("Overdue on {host}: {count} faults found"),
+        }
+    }
+
+    pub(super) fn message(&self) -> String {
+        let mut paragraphs = vec![self.summary()];
+        paragraphs.extend(evidence_text::items(&Finding::summarize(&self.findings)));
+        paragraphs.join("\n\n") + "\n"
+    }
+}
+
+/// Runs a subcommand, and parses its JSON. The exit code is ignored, because a check with findings also fails.
+async fn query<T: DeserializeOwned>(arguments: &[&str], settings: &Variables) -> Result<T, Finding> {
+    let result = async {
+        let mut command = Command::new(std::env::current_exe()?);
+        command.args(arguments).args(["--json", "--log=off", "--log-format=text"]).envs(settings).kill_on_drop(true);
+
+        let output = tokio::time::timeout(CHECK_TIMEOUT, command.output()).await.context("it did not finish")??;
+        serde_json::from_slice(&output.stdout).map_err(|_| {
+            let errors = String::from_utf8_lossy(&output.stderr);
+            anyhow!("{} ({})", errors.split_whitespace().collect::<Vec<_>>().join(" "), output.status)
+        })
+    };
+
+    result.await.map_err(|error| {
+        Finding::new(format!("overdue {}", arguments[0]), error.to_string(), "fix this, so that the checks can run")
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_fault_that_only_grows_older_is_no_change() {
+        let state = |object: &str, problem: &str| {
+            Report { findings: vec![Finding::new(object, problem, "")], waiting: Vec::new() }.state()
+        };
+
+        let first = state("outbox", "holds 3 timeouts, the oldest for 90 s");
+        assert_eq!(first, state("outbox", "holds 41 timeouts, the oldest for 11 min"));
+        assert_ne!(first, state("outbox", "cannot be read"));
+        assert_ne!(state("order 1", "lacks stock"), state("order 2", "lacks stock"));
+    }
+}

@@ -1,0 +1,41 @@
+//! Command line of `overdue setup`.
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+
+use crate::settings::{BrokerSettings, DatabaseSettings, ShopDatabaseSettings, address, env};
+
+#[derive(Debug, clap::Args)]
+#[command(mut_args = hide_unstored)]
+#[command(after_help = "Without URLs, setup creates a database and a virtual host on this machine's servers.")]
+pub(crate) struct Args {
+    /// Print the steps, and change nothing
+    #[arg(long)]
+    pub(super) dry_run: bool,
+    /// Shop file to install (docs/shop-file.md). A new deployment then only watches until `overdue go-live`
+    #[arg(long, env = env::OVERDUE_SHOP_FILE.name, value_name = "FILE")]
+    pub(super) shop_file: Option<PathBuf>,
+    /// Address of the console; default: its present one, or 127.0.0.1 with the first free port from 8470 on
+    #[arg(long, value_parser = address, value_name = "ADDRESS:PORT")]
+    pub(super) console_listen: Option<SocketAddr>,
+    #[command(flatten)]
+    pub(super) database: DatabaseSettings,
+    #[command(flatten)]
+    pub(super) broker: BrokerSettings,
+    #[command(flatten)]
+    pub(super) shop_database: ShopDatabaseSettings,
+}
+
+/// Returns true if setup stores this setting for the services. All others belong in the settings file.
+pub(super) fn is_stored(name: &str) -> bool {
+    [env::OVERDUE_SHOP_FILE, env::OVERDUE_DATABASE_URL, env::OVERDUE_AMQP_URL, env::OVERDUE_SHOP_DATABASE_URL]
+        .iter()
+        .any(|variable| env::is_same_setting(name, variable.name))
+}
+
+fn hide_unstored(argument: clap::Arg) -> clap::Arg {
+    match env::name_of(&argument) {
+        Some(name) if !is_stored(name) => argument.hide(true),
+        _ => argument,
+    }
+}

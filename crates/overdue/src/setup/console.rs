@@ -1,0 +1,88 @@
+//! Address and first user of the console.
+
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::ops::Range;
+use std::path::Path;
+
+use anyhow::{Context as _, Result, anyhow};
+
+use super::steps::Steps;
+use super::{layout, services};
+use crate::failure::Failure;
+use crate::settings::env::{self, Variable};
+use crate::settings::{Role, address};
+
+/// Ports for a new console. Shops often use those from 8080 on, and may be stopped during the setup.
+const PORTS: Range<u16> = 8470..8500;
+
+const USER: &str = "admin";
+const USERS_FILE: &str = "/etc/overdue/credentials/console-users.toml";
+const PASSWORD_FILE: &str = "/etc/overdue/logins/console-password";
+
+/// Fails if the console could not listen at a requested address.
+pub(super) fn check_address(requested: Option<SocketAddr>) -> Result<(), Failure> {
+    let Some(requested) = requested else { return Ok(()) };
+
+    // The running console occupies its own port.
+    let is_own_port = installed_address()?.is_some_and(|installed| installed.port() == requested.port());
+    let bound = TcpListener::bind((requested.ip(), if is_own_port { 0 } else { requested.port() }));
+
+    let problem = match bound {
+        _ if requested.port() < 1024 => "the services cannot use ports below 1024".to_owned(),
+        Err(error) => error.to_string(),
+        Ok(_) => return Ok(()),
+    };
+    Err(Failure::settings(format!("--console-listen {requested}: {problem}; choose another address")))
+}
+
+/// Adds the settings that the console lacks, and returns its address and login as text.
+pub(super) fn configure(steps: &Steps, requested: Option<SocketAddr>) -> Result<String> {
+    let known = requested.or(installed_address()?);
+    let is_configured_by_hand = services::has_override(Role::Console);
+    if known.is_none() && is_configured_by_hand {
+        return Ok("Console:  see `systemctl cat overdue@console`".to_owned());
+    }
+
+    let address = known.or_else(free_address).context("no port is free for the console: use --console-listen")?;
+    steps.set(&layout::role_file(Role::Console), env::OVERDUE_LISTEN, &address.to_string())?;
+
+    let has_proxy = installed(env::OVERDUE_CONSOLE_TRUST_HEADER)?.is_some();
+    let login = match installed(env::OVERDUE_CONSOLE_USERS_FILE)? {
+        Some(file) if file != USERS_FILE => format!("the users in {file}"),
+        None if has_proxy || is_configured_by_hand => "as you have configured it".to_owned(),
+        _ => create_user(steps)?,
+    };
+    Ok(format!("Console:  http://{address}/console\nLogin:    {login}"))
+}
+
+/// Creates the users file unless it exists. Only a new password is shown, so that logs of later runs do not contain it.
+fn create_user(steps: &Steps) -> Result<String> {
+    let mut login = format!("{USER}, whose first password is in {PASSWORD_FILE}");
+
+    if !Path::new(USERS_FILE).exists() {
+        let password = local::random_word()?;
+        let hash = console::hash_password(&password).map_err(|error| anyhow!("cannot hash the password: {error}"))?;
+
+        steps.write(Path::new(PASSWORD_FILE), format!("{password}\n"), 0o600)?;
+        steps.write(Path::new(USERS_FILE), format!("[{USER}]\nrole = \"act\"\npassword = \"{hash}\"\n"), 0o640)?;
+        login = format!("{USER}, password {password} (also in {PASSWORD_FILE})");
+    }
+
+    steps.set(&layout::role_file(Role::Console), env::OVERDUE_CONSOLE_USERS_FILE, USERS_FILE)?;
+    Ok(login)
+}
+
+fn free_address() -> Option<SocketAddr> {
+    PORTS.map(|port| (Ipv4Addr::LOCALHOST, port).into()).find(|address| TcpListener::bind(address).is_ok())
+}
+
+fn installed_address() -> Result<Option<SocketAddr>> {
+    Ok(installed(env::OVERDUE_LISTEN)?.and_then(|text| address(&text).ok()))
+}
+
+/// Returns a setting of the console.
+fn installed(variable: Variable) -> Result<Option<String>> {
+    let mut variables = layout::variables(&layout::settings_file())?;
+    variables.extend(layout::variables(&layout::role_file(Role::Console))?);
+    Ok(variables.remove(variable.name))
+}

@@ -1,0 +1,96 @@
+//! Schema, topology, mode and health. Setup runs the commands that an operator would type, with the installed settings.
+
+use std::time::Duration;
+
+use anyhow::ensure;
+use database::Client;
+use store::Mode;
+
+use super::layout::PROGRAM;
+use super::logins::Server;
+use super::plan::Plan;
+use super::program;
+use super::steps::Steps;
+use crate::failure::Failure;
+use crate::output::print;
+use crate::servers;
+use crate::settings::{DatabaseSettings, env, from_variables};
+
+/// Attempts of `overdue doctor`. Workers and the sweep's leader begin shortly after their first heartbeat.
+const DOCTOR_ATTEMPTS: u32 = 3;
+const DOCTOR_PAUSE: Duration = Duration::from_secs(2);
+
+/// Migrates, starts the first watch and declares the topology, before any new process runs.
+pub(super) async fn prepare(steps: &Steps, plan: &Plan) -> Result<(), Failure> {
+    // In a dry run, the database and its tables may be missing.
+    let or_in_dry_run = |answer: Result<bool, Failure>, assumed| match answer {
+        Err(_) if steps.is_dry_run => Ok(assumed),
+        answer => answer,
+    };
+
+    let has_roles = plan.manages(Server::PostgreSql) || or_in_dry_run(uses_roles().await, false)?;
+    overdue(steps, if has_roles { &["migrate", "--roles"] } else { &["migrate"] })?;
+
+    if or_in_dry_run(needs_watch(plan).await, plan.has_shop())? {
+        overdue(steps, &["watch", "start"])?;
+    }
+    overdue(steps, &["topology", "declare"])
+}
+
+async fn uses_roles() -> Result<bool, Failure> {
+    Ok(store::uses_roles(&client()?).await?)
+}
+
+/// Returns true for a shop on a database that no process has used. It is also true during a watch that only
+/// `OVERDUE_WATCH` upholds, because a restart without that variable would end it.
+async fn needs_watch(plan: &Plan) -> Result<bool, Failure> {
+    let client = client()?;
+    let is_new = store::registered_order_location(&client).await?.is_none();
+    if !is_new && Mode::of(&client).await? == Mode::Closing {
+        return Ok(false);
+    }
+
+    Ok(match store::watch_period(&client).await? {
+        Some(watch) => watch.mode() == Mode::Watching && !watch.by_command,
+        None => plan.has_shop(),
+    })
+}
+
+fn overdue(steps: &Steps, arguments: &[&str]) -> Result<(), Failure> {
+    // Standard error stays visible, because a migration reports there what it waits for.
+    let run = || {
+        let status = program::command(PROGRAM).args(arguments).stdout(std::process::Stdio::null()).status()?;
+        ensure!(status.success(), "it ended with {status}");
+        Ok(())
+    };
+    Ok(steps.change(format_args!("run overdue {}", arguments.join(" ")), run)?)
+}
+
+/// Prints the report of `overdue doctor`, and fails if it has findings.
+pub(super) async fn run_doctor() -> Result<(), Failure> {
+    for _ in 1..DOCTOR_ATTEMPTS {
+        if program::run(PROGRAM, &["doctor"]).is_ok() {
+            break;
+        }
+        tokio::time::sleep(DOCTOR_PAUSE).await;
+    }
+
+    print("\noverdue doctor:");
+    match program::command(PROGRAM).arg("doctor").status().map_err(Failure::other)?.success() {
+        true => Ok(()),
+        false => Err(Failure::negative("the services run, but `overdue doctor` has found the faults above")),
+    }
+}
+
+pub(super) async fn describe_mode() -> Result<&'static str, Failure> {
+    Ok(match Mode::of(&client()?).await? {
+        Mode::Watching => "Mode:     watching. Keep the shop's own timeout on, and run `overdue watch` in some days.",
+        Mode::Closing => "Mode:     live. Overdue closes orders.",
+    })
+}
+
+/// Returns a client of the installed database.
+pub(super) fn client() -> Result<Client, Failure> {
+    let url_file = (env::OVERDUE_DATABASE_URL_FILE.to_string(), Server::PostgreSql.url_file().display().to_string());
+    servers::single_client(&from_variables::<DatabaseSettings>(&[url_file].into())?)
+}

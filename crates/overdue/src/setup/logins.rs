@@ -1,0 +1,93 @@
+//! URL files of the users that setup creates. A password is stored before its server gets it, so that an interruption
+//! cannot lose it.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, Result};
+use url::Url;
+
+use super::layout::LOGINS;
+use super::steps::Steps;
+use crate::installed::{AMQP_URL_FILE, DATABASE_URL_FILE};
+use crate::settings::SETTINGS_DIR;
+use crate::settings::env::{self, Variable};
+
+/// Name of the database and of the virtual host.
+pub(super) const DEPLOYMENT: &str = "overdue";
+
+/// Comment or tag on the objects that setup has created, and therefore may change.
+pub(super) const MARK: &str = "overdue-setup";
+
+/// Login of commands. The other logins have the names of their roles.
+pub(super) const COMMANDS: &str = "commands";
+
+#[derive(Clone, Copy, PartialEq, Eq, strum::Display)]
+pub(super) enum Server {
+    #[strum(to_string = "PostgreSQL")]
+    PostgreSql,
+    #[strum(to_string = "RabbitMQ")]
+    RabbitMq,
+}
+
+impl Server {
+    pub(super) const ALL: [Self; 2] = [Self::PostgreSql, Self::RabbitMq];
+
+    pub(super) fn variable(self) -> Variable {
+        match self {
+            Self::PostgreSql => env::OVERDUE_DATABASE_URL,
+            Self::RabbitMq => env::OVERDUE_AMQP_URL,
+        }
+    }
+
+    /// Returns the file with the URL for commands. Roles use it too, unless setup manages the server.
+    pub(super) fn url_file(self) -> PathBuf {
+        Path::new(SETTINGS_DIR).join(match self {
+            Self::PostgreSql => DATABASE_URL_FILE,
+            Self::RabbitMq => AMQP_URL_FILE,
+        })
+    }
+
+    /// Returns the name under which systemd passes the URL to a role.
+    pub(super) fn credential(self) -> &'static str {
+        match self {
+            Self::PostgreSql => "database-url",
+            Self::RabbitMq => "amqp-url",
+        }
+    }
+
+    pub(super) fn login_file(self, login: &str) -> PathBuf {
+        Path::new(LOGINS).join(format!("{login}-{}", self.credential()))
+    }
+
+    /// Returns the password of a login, and stores a URL with a new one if the file is missing.
+    pub(super) fn password(self, steps: &Steps, login: &str, user: &str, port: u16) -> Result<String> {
+        let path = self.login_file(login);
+        let scheme = if self == Self::PostgreSql { "postgres" } else { "amqp" };
+
+        let url = match read_url(&path)? {
+            Some(url) => url,
+            None => format!("{scheme}://{user}:{}@127.0.0.1:{port}/{DEPLOYMENT}", local::random_word()?),
+        };
+        let password = generated_password(&url)
+            .with_context(|| format!("{} was edited: delete it, so that setup creates a password", path.display()))?;
+
+        steps.write(&path, format!("{url}\n"), 0o600)?;
+        if login == COMMANDS {
+            steps.write(&self.url_file(), format!("{url}\n"), 0o600)?;
+        }
+        Ok(password)
+    }
+}
+
+/// Returns the URL in a file, or `None` if there is no file.
+pub(super) fn read_url(path: &Path) -> Result<Option<String>> {
+    let url = path.exists().then(|| text::read(path)).transpose();
+    let url = url.map_err(|error| anyhow::anyhow!("cannot read {}: {error}", path.display()))?;
+    Ok(url.map(|url| text::bare(&url).to_owned()))
+}
+
+/// Returns the password of a URL if it needs no escaping in SQL and URLs.
+fn generated_password(url: &str) -> Option<String> {
+    let password = Url::parse(url).ok()?.password()?.to_owned();
+    password.bytes().all(|byte| byte.is_ascii_alphanumeric()).then_some(password)
+}

@@ -1,0 +1,174 @@
+//! The wanted state: the installed settings together with the arguments. It is validated before anything changes, so
+//! that a mistake does not stop running services.
+
+use std::path::{Path, PathBuf};
+
+use secrecy::{ExposeSecret as _, SecretString};
+
+use super::args::{Args, is_stored};
+use super::layout;
+use super::logins::{COMMANDS, Server, read_url};
+use super::validation;
+use crate::failure::Failure;
+use crate::installed::Variables;
+use crate::settings::env::{self, Variable};
+use crate::settings::{Role, from_variables};
+use crate::{run, settings};
+
+pub(super) struct Plan {
+    /// Servers on which setup creates the users.
+    managed: Vec<Server>,
+    /// Files to store, with their content.
+    pub(super) files: Vec<(PathBuf, Vec<u8>)>,
+    /// Settings to add, each of which names one of `files`.
+    pub(super) additions: Vec<(Variable, PathBuf)>,
+    /// Files that the installed settings name.
+    pub(super) named_files: Vec<PathBuf>,
+    /// Roles to enable.
+    pub(super) roles: Vec<Role>,
+    /// Settings that the services will have, with the arguments in place of the files that will store them.
+    variables: Variables,
+}
+
+impl Plan {
+    /// Creates and validates the plan. `flags` are the settings on the command line.
+    pub(super) async fn new(args: &Args, flags: &Variables) -> Result<Self, Failure> {
+        let mut plan = Self {
+            managed: Vec::new(),
+            files: Vec::new(),
+            additions: Vec::new(),
+            named_files: Vec::new(),
+            roles: Vec::new(),
+            variables: layout::variables(&layout::settings_file()).map_err(Failure::settings)?,
+        };
+        plan.reject_unstored(flags)?;
+        plan.choose_roles()?;
+
+        plan.add_server(Server::PostgreSql, args.database.url_text()?)?;
+        plan.add_server(Server::RabbitMq, args.broker.is_set().then(|| args.broker.url()).transpose()?)?;
+        plan.add_shop(args)?;
+
+        let settings: run::Args = from_variables(&plan.variables)?;
+        from_variables::<settings::LogSettings>(&plan.variables)?;
+        from_variables::<settings::AuthoritySettings>(&plan.variables)?.install()?;
+        validation::check(&settings, &plan.managed).await?;
+        Ok(plan)
+    }
+
+    pub(super) fn manages(&self, server: Server) -> bool {
+        self.managed.contains(&server)
+    }
+
+    /// Returns true if the orders are in the shop's tables or service.
+    pub(super) fn has_shop(&self) -> bool {
+        [env::OVERDUE_SHOP_FILE, env::OVERDUE_SHOP_URL].iter().any(|setting| self.variables.contains_key(setting.name))
+    }
+
+    /// Fails if the caller has settings that the services would not get, such as the exports of `overdue dev env`.
+    fn reject_unstored(&self, flags: &Variables) -> Result<(), Failure> {
+        let is_for_log = |name: &str| [env::OVERDUE_LOG.name, env::OVERDUE_LOG_FORMAT.name].contains(&name);
+
+        let mut given = env::current();
+        given.extend(flags.clone());
+        given.retain(|name, _| name.starts_with(env::PREFIX) && !is_stored(name) && !is_for_log(name));
+        given.retain(|name, value| self.variables.get(name) != Some(value));
+
+        if given.is_empty() {
+            return Ok(());
+        }
+        Err(Failure::settings(format!(
+            "the services would not get these settings: {}. Write them into {}, or unset them",
+            given.into_keys().collect::<Vec<_>>().join(", "),
+            layout::settings_file().display()
+        )))
+    }
+
+    fn choose_roles(&mut self) -> Result<(), Failure> {
+        for role in Role::ALL {
+            let own = layout::variables(&layout::role_file(role)).map_err(Failure::settings)?;
+            let has = |setting: Variable| own.contains_key(setting.name) || self.variables.contains_key(setting.name);
+
+            let is_wanted = match role {
+                Role::Webhooks => has(env::OVERDUE_WEBHOOKS),
+                Role::Api => own.contains_key(env::OVERDUE_LISTEN.name),
+                Role::Relay | Role::Worker | Role::Sweep | Role::Console => true,
+            };
+            if is_wanted {
+                self.roles.push(role);
+            }
+
+            from_variables::<run::Args>(&own)?;
+            self.named_files.extend(validation::readable_files(&own)?);
+        }
+        Ok(())
+    }
+
+    /// Chooses between the given URL, the stored one and a new one. A stored URL is never replaced, because that would
+    /// leave the orders behind.
+    fn add_server(&mut self, server: Server, given: Option<SecretString>) -> Result<(), Failure> {
+        let path = server.url_file();
+        if let Some(name) = self.variables.keys().find(|name| env::is_same_setting(name, server.variable().name)) {
+            let (settings, path) = (layout::settings_file(), path.display());
+            return Err(Failure::settings(format!(
+                "remove {name} from {}: the URL belongs in {path}",
+                settings.display()
+            )));
+        }
+
+        let generated = read_url(&server.login_file(COMMANDS))?;
+        let stored = read_url(&path)?.or(generated.clone());
+        let given = given.map(|url| url.expose_secret().to_owned());
+
+        match (&stored, &given) {
+            (None, Some(url)) => self.files.push((path, format!("{url}\n").into())),
+            (Some(stored), Some(given)) if stored != given => {
+                let advice = format!("to move the deployment, edit {} (docs/deploy.md)", path.display());
+                return Err(Failure::settings(format!("this machine uses another URL for {server}; {advice}")));
+            }
+            _ => {}
+        }
+
+        let url = stored.or(given);
+        if url == generated {
+            self.managed.push(server);
+        }
+        self.variables.extend(url.map(|url| (server.variable().to_string(), url)));
+        Ok(())
+    }
+
+    fn add_shop(&mut self, args: &Args) -> Result<(), Failure> {
+        let installed_url = self.variables.get(env::OVERDUE_SHOP_DATABASE_URL.name).cloned();
+        let given_url = args.shop_database.url_text()?.map(|url| url.expose_secret().to_owned());
+
+        if let Some(url) = given_url.filter(|url| Some(url) != installed_url.as_ref()) {
+            if installed_url.is_some() {
+                let (name, file) = (env::OVERDUE_SHOP_DATABASE_URL, layout::settings_file());
+                return Err(Failure::settings(format!("{} has another {name}: change it there", file.display())));
+            }
+            self.add_file(env::OVERDUE_SHOP_DATABASE_URL_FILE, "shop-database-url", format!("{url}\n").into());
+            self.variables.insert(env::OVERDUE_SHOP_DATABASE_URL.to_string(), url);
+        }
+
+        if let Some(path) = &args.shop_file {
+            let unreadable = |error| Failure::settings(format!("--shop-file: cannot read {}: {error}", path.display()));
+            self.add_file(env::OVERDUE_SHOP_FILE, "shop.toml", std::fs::read(path).map_err(unreadable)?);
+        }
+
+        // The given shop file is added last, because the services read only its copy.
+        self.named_files.extend(validation::readable_files(&self.variables)?);
+        if let Some(path) = &args.shop_file {
+            self.variables.insert(env::OVERDUE_SHOP_FILE.to_string(), path.display().to_string());
+        }
+        Ok(())
+    }
+
+    /// Plans a file in the credentials folder, which replaces the one that `variable` names.
+    fn add_file(&mut self, variable: Variable, name: &str, content: Vec<u8>) {
+        let path = Path::new(layout::CREDENTIALS).join(name);
+
+        self.variables.remove(variable.name);
+        self.files.push((path.clone(), content));
+        self.additions.push((variable, path.clone()));
+        self.named_files.push(path);
+    }
+}

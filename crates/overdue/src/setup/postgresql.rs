@@ -1,0 +1,147 @@
+//! Database and users on this machine's PostgreSQL, which `psql` creates as the system user `postgres`.
+
+use std::collections::BTreeMap;
+
+use anyhow::{Context as _, Result, bail};
+use serde::Deserialize;
+
+use super::logins::{COMMANDS, DEPLOYMENT, MARK, Server};
+use super::program;
+use super::steps::Steps;
+use crate::settings::Role;
+
+/// User who owns the database. Commands log in with it.
+const OWNER: &str = "overdue_owner";
+
+/// State of the server.
+#[derive(Default, Deserialize)]
+pub(super) struct PostgreSql {
+    port: u16,
+    /// Owner of the database, if it exists.
+    owner: Option<String>,
+    /// True if the database exists, and only users with a grant may connect.
+    is_private: bool,
+    roles: BTreeMap<String, DatabaseRole>,
+}
+
+#[derive(Deserialize)]
+struct DatabaseRole {
+    comment: Option<String>,
+    member_of: Vec<String>,
+}
+
+impl PostgreSql {
+    /// Reads the state. Fails if a name that setup needs belongs to somebody else.
+    pub(super) fn inspect() -> Result<Self> {
+        let state = psql(&format!("\\set database {DEPLOYMENT}\n{}", include_str!("postgresql_state.sql"))).context(
+            "PostgreSQL does not run on this machine: run `apt install postgresql` or `systemctl start postgresql`, \
+             or name a database with --database-url-file",
+        )?;
+        let server: Self = serde_json::from_str(&state)?;
+
+        let advice = "create a database yourself, or choose the existing one, and name it with --database-url-file";
+        if server.owner.as_deref().is_some_and(|owner| owner != OWNER) {
+            bail!("PostgreSQL has a database {DEPLOYMENT} that setup did not create: {advice}");
+        }
+
+        // All databases share the roles, so members of existing ones would get rights in two deployments.
+        let groups = store::role_names().into_iter().chain([OWNER]).map(str::to_owned);
+        for name in groups.chain(Role::ALL.map(user_of)) {
+            if server.roles.get(&name).is_some_and(|role| role.comment.as_deref() != Some(MARK)) {
+                bail!("PostgreSQL has a role {name} that setup did not create: {advice}");
+            }
+        }
+        Ok(server)
+    }
+
+    /// Creates the missing roles, users and database. `has_shop` is true if the shop stores the orders.
+    pub(super) fn provision(&self, steps: &Steps, has_shop: bool) -> Result<()> {
+        let groups = store::role_names();
+        let missing: Vec<&str> = groups.iter().copied().filter(|name| !self.roles.contains_key(*name)).collect();
+        if !missing.is_empty() {
+            let statements: String = missing.iter().map(|name| create_role(name)).collect();
+            steps.change(format_args!("create the database roles {}", missing.join(", ")), || commit(&statements))?;
+        }
+
+        self.provision_user(steps, COMMANDS, OWNER, &groups)?;
+        for role in Role::ALL {
+            self.provision_user(steps, role.name(), &user_of(role), &groups_of(role, has_shop))?;
+        }
+
+        if self.owner.is_none() {
+            // A server that was installed without a locale has the encoding SQL_ASCII by default.
+            let options = "template template0 encoding 'UTF8' locale 'C'";
+            let create = format!("create database {DEPLOYMENT} owner {OWNER} {options}");
+            steps.change(format_args!("create the database {DEPLOYMENT}"), || psql(&create))?;
+        }
+        if !self.is_private {
+            let revoke = format!("revoke connect on database {DEPLOYMENT} from public");
+            steps.change("close that database to other users", || psql(&revoke))?;
+        }
+        Ok(())
+    }
+
+    fn provision_user(&self, steps: &Steps, login: &str, user: &str, groups: &[&str]) -> Result<()> {
+        let password = Server::PostgreSql.password(steps, login, user, self.port)?;
+        let present = self.roles.get(user);
+
+        let is_member = |group: &&str| present.is_some_and(|role| role.member_of.iter().any(|name| name == group));
+        if groups.iter().all(is_member) && self.accepts(user, &password) {
+            return Ok(());
+        }
+
+        // The admin option lets the owner run `overdue migrate --roles` without the right to change other roles.
+        let option = if user == OWNER { "with admin option" } else { "" };
+        let (verb, create) = if present.is_some() { ("update", String::new()) } else { ("create", create_role(user)) };
+        let statements = format!(
+            "{create} alter role {user} login password '{password}'; grant {} to {user} {option};",
+            groups.join(", ")
+        );
+        steps.change(format_args!("{verb} the database user {user}"), || commit(&statements))
+    }
+
+    /// Returns true if the user can log in with this password.
+    fn accepts(&self, user: &str, password: &str) -> bool {
+        let url = format!("postgres://{user}@127.0.0.1:{}/{DEPLOYMENT}?connect_timeout=10", self.port);
+
+        let mut psql = program::command("psql");
+        psql.args(["--no-psqlrc", "--no-password", "--command=select", &url]).env("PGPASSWORD", password);
+        psql.output().is_ok_and(|output| output.status.success())
+    }
+}
+
+fn user_of(role: Role) -> String {
+    format!("overdue_{}_login", role.name())
+}
+
+/// Returns the roles of docs/database-roles.sql that a process needs.
+fn groups_of(role: Role, has_shop: bool) -> Vec<&'static str> {
+    let mut groups = vec![match role {
+        Role::Relay => "overdue_relay",
+        Role::Worker | Role::Sweep => "overdue_worker",
+        Role::Webhooks => "overdue_webhooks",
+        Role::Api => "overdue_api",
+        Role::Console => "overdue_console",
+    }];
+
+    if has_shop && Role::SETTLING.contains(&role) {
+        groups.push("overdue_mirror");
+    }
+    groups
+}
+
+fn create_role(name: &str) -> String {
+    format!("create role {name}; comment on role {name} is '{MARK}';")
+}
+
+/// Runs statements in one transaction, and keeps their passwords out of the server's log.
+fn commit(statements: &str) -> Result<String> {
+    let quiet = "set log_statement = none; set log_min_error_statement = panic; set log_min_duration_statement = -1;";
+    psql(&format!("{quiet} begin; {statements} commit;"))
+}
+
+fn psql(script: &str) -> Result<String> {
+    let psql = ["psql", "--no-psqlrc", "--no-password", "--quiet", "--tuples-only", "--no-align"];
+    let arguments = [&["--user=postgres", "--"][..], &psql, &["--set=ON_ERROR_STOP=1", "--set=VERBOSITY=terse"]];
+    program::run_with_input("runuser", &arguments.concat(), script)
+}

@@ -1,0 +1,201 @@
+//! Virtual host, users and node settings on this machine's RabbitMQ, which `rabbitmqctl` manages. The node is never
+//! restarted, because the shop may use it.
+
+use std::path::Path;
+
+use anyhow::{Context as _, Result, bail};
+use broker::BrokerUser;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+
+use super::logins::{COMMANDS, DEPLOYMENT, MARK, Server};
+use super::steps::Steps;
+use super::{layout, program};
+use crate::servers;
+use crate::settings::{BrokerSettings, Role, defaults};
+
+/// Recommended node settings, by path.
+const NODE_FILES: [(&str, &str); 2] = [
+    ("/etc/rabbitmq/conf.d/50-overdue.conf", include_str!("../../../../rabbitmq/rabbitmq.conf")),
+    ("/etc/rabbitmq/advanced.config", include_str!("../../../../rabbitmq/advanced.config")),
+];
+
+/// State of the node.
+#[derive(Default)]
+pub(super) struct RabbitMq {
+    status: Status,
+    vhosts: Vec<Vhost>,
+    definitions: Definitions,
+}
+
+#[derive(Default, Deserialize)]
+struct Status {
+    listeners: Vec<Listener>,
+    config_files: Vec<String>,
+}
+
+#[derive(Deserialize)]
+struct Listener {
+    protocol: String,
+    port: u16,
+}
+
+#[derive(Deserialize)]
+struct Vhost {
+    name: String,
+    description: Value,
+}
+
+#[derive(Default, Deserialize)]
+struct Definitions {
+    users: Vec<User>,
+    permissions: Vec<Value>,
+    queues: Vec<Queue>,
+}
+
+#[derive(Deserialize)]
+struct User {
+    name: String,
+    tags: Vec<String>,
+}
+
+#[derive(Deserialize)]
+struct Queue {
+    vhost: String,
+}
+
+impl RabbitMq {
+    /// Reads the state. Fails if a name that setup needs belongs to somebody else.
+    pub(super) fn inspect() -> Result<Self> {
+        let status = query(&["status", "--formatter=json"]).context(
+            "RabbitMQ does not run on this machine: run `apt install rabbitmq-server` or `systemctl start \
+             rabbitmq-server`, or name a virtual host with --amqp-url-file",
+        )?;
+        let vhosts = query(&["list_vhosts", "name", "description", "--formatter=json"])?;
+        let node = Self { status, vhosts, definitions: query(&["export_definitions", "-"])? };
+
+        let advice = "create a virtual host yourself, or choose the existing one, and name it with --amqp-url-file";
+        if node.port().is_none() {
+            bail!("RabbitMQ accepts no connections without TLS: {advice}");
+        }
+        if node.vhosts.iter().any(|vhost| vhost.name == DEPLOYMENT && vhost.description != MARK) {
+            bail!("RabbitMQ has a virtual host {DEPLOYMENT} that setup did not create: {advice}");
+        }
+        for name in logins().map(|(login, _)| user_of(login)) {
+            if node.other_users().any(|user| user.name == name) {
+                bail!("RabbitMQ has a user {name} that setup did not create: {advice}");
+            }
+        }
+        Ok(node)
+    }
+
+    /// Creates the missing virtual host, users and node settings.
+    pub(super) async fn provision(&self, steps: &Steps) -> Result<()> {
+        if !self.vhosts.iter().any(|vhost| vhost.name == DEPLOYMENT) {
+            let add = || program::run("rabbitmqctl", &["add_vhost", DEPLOYMENT, "--description", MARK]);
+            steps.change(format_args!("create the virtual host {DEPLOYMENT}"), add)?;
+        }
+
+        for (login, rights) in logins() {
+            match rights {
+                Some(rights) => self.provision_user(steps, login, &rights).await?,
+                // The unit loads this file for every role, including those that do not read it.
+                None => steps.write(&Server::RabbitMq.login_file(login), "\n", 0o600)?,
+            }
+        }
+        self.configure_node(steps)
+    }
+
+    async fn provision_user(&self, steps: &Steps, login: &str, rights: &BrokerUser) -> Result<()> {
+        let user = user_of(login);
+        let password = Server::RabbitMq.password(steps, login, &user, self.port().unwrap_or_default())?;
+
+        let permission = rights.permission(&user, DEPLOYMENT);
+        if self.definitions.permissions.contains(&permission) && accepts(login).await {
+            return Ok(());
+        }
+
+        let tags: Vec<&str> = rights.tags.split_terminator(',').chain([MARK]).collect();
+        let definitions = json!({
+            "users": [{ "name": user, "password": password, "tags": tags }],
+            "permissions": [permission],
+        });
+        steps.change(format_args!("set up the RabbitMQ user {user}"), || {
+            program::run_with_input("rabbitmqctl", &["import_definitions"], &definitions.to_string())
+        })
+    }
+
+    /// Installs the recommended settings on a node that nobody else has configured or uses.
+    fn configure_node(&self, steps: &Steps) -> Result<()> {
+        let is_loaded = |path: &str| self.status.config_files.iter().any(|loaded| loaded == path);
+        if NODE_FILES.iter().all(|(path, _)| is_loaded(path)) {
+            return Ok(());
+        }
+
+        if self.is_shared() || self.has_other_configuration() {
+            steps.note(
+                "RabbitMQ has other users or settings, so its configuration was left alone. Overdue works with the \
+                 defaults; docs/server.md#rabbitmq has the commands for the recommended settings",
+            );
+            return Ok(());
+        }
+
+        for (path, content) in NODE_FILES {
+            steps.write(Path::new(path), content, 0o644)?;
+        }
+        steps.note("RabbitMQ loads the recommended settings at its next start: systemctl restart rabbitmq-server");
+        Ok(())
+    }
+
+    fn is_shared(&self) -> bool {
+        self.vhosts.iter().any(|vhost| vhost.name != "/" && vhost.name != DEPLOYMENT)
+            || self.other_users().any(|user| user.name != "guest")
+            || self.definitions.queues.iter().any(|queue| queue.vhost != DEPLOYMENT)
+    }
+
+    fn has_other_configuration(&self) -> bool {
+        let mut files = layout::contents(Path::new("/etc/rabbitmq"));
+        files.retain(|path| path.extension().is_some_and(|extension| extension == "conf" || extension == "config"));
+        files.retain(|path| !path.ends_with("rabbitmq-env.conf"));
+        files.extend(self.status.config_files.iter().map(Into::into));
+
+        let is_ours = |content: String| NODE_FILES.iter().any(|(_, ours)| *ours == content);
+        !files.iter().all(|path| std::fs::read_to_string(path).is_ok_and(is_ours))
+    }
+
+    fn other_users(&self) -> impl Iterator<Item = &User> {
+        self.definitions.users.iter().filter(|user| !user.tags.iter().any(|tag| tag == MARK))
+    }
+
+    fn port(&self) -> Option<u16> {
+        self.status.listeners.iter().find(|listener| listener.protocol == "amqp").map(|listener| listener.port)
+    }
+}
+
+/// Returns each login with its permissions, or with `None` if it does not use RabbitMQ.
+fn logins() -> impl Iterator<Item = (&'static str, Option<BrokerUser>)> {
+    let rights_of = |name| broker::users().into_iter().find(|user| user.name == user_of(name));
+
+    let roles = Role::ALL.map(|role| match role {
+        Role::Console => (role.name(), rights_of("operator")),
+        _ => (role.name(), rights_of(role.name())),
+    });
+    [(COMMANDS, rights_of("operator"))].into_iter().chain(roles)
+}
+
+fn user_of(login: &str) -> String {
+    format!("overdue-{login}")
+}
+
+/// Returns true if the stored URL of a login works.
+async fn accepts(login: &str) -> bool {
+    let Ok(mut settings) = defaults::<BrokerSettings>() else { return false };
+    settings.amqp_url_file = Some(Server::RabbitMq.login_file(login));
+    servers::broker(&settings, "setup").await.is_ok()
+}
+
+fn query<T: DeserializeOwned>(arguments: &[&str]) -> Result<T> {
+    let output = program::run("rabbitmqctl", &[&["--silent"], arguments].concat())?;
+    serde_json::from_str(&output).with_context(|| format!("cannot parse the output of rabbitmqctl {}", arguments[0]))
+}

@@ -1,0 +1,137 @@
+//! The systemd units: their additions, their start, and the wait until they work.
+
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result};
+use store::{ProcessRow, Processes};
+
+use super::layout::{self, CREDENTIALS, DROP_IN, GROUP, LOGINS, PROGRAM, UNIT};
+use super::logins::Server;
+use super::plan::Plan;
+use super::steps::Steps;
+use super::{deployment, program};
+use crate::failure::Failure;
+use crate::settings::Role;
+
+const TARGET: &str = "overdue.target";
+const TIMER: &str = "overdue-notify.timer";
+
+/// Time in which a role must send its first heartbeat.
+const START_TIMEOUT: Duration = Duration::from_mins(2);
+const POLL_EVERY: Duration = Duration::from_millis(500);
+
+pub(super) fn check_systemd() -> Result<()> {
+    let state = systemctl(&["show", "--property=Version"]);
+    state.map(drop).context("systemd does not run on this machine; docs/deploy.md has the steps for other systems")
+}
+
+/// Gives every role the credentials folder, and its own login at each managed server.
+pub(super) fn configure(steps: &Steps, plan: &Plan) -> Result<()> {
+    let mut lines = vec![
+        "# `overdue setup` rewrites this file. Use `systemctl edit` for your own changes.".to_owned(),
+        "[Service]".to_owned(),
+        format!("SupplementaryGroups={GROUP}"),
+    ];
+
+    for server in Server::ALL.into_iter().filter(|server| plan.manages(*server)) {
+        lines.push(format!("LoadCredential={}:{}", server.credential(), server.login_file("%i").display()));
+    }
+    // Roles with their own logins get their own system users. Another database may authenticate the shared user's name.
+    if plan.manages(Server::PostgreSql) {
+        lines.push("User=overdue-%i".to_owned());
+    }
+    steps.write(Path::new(DROP_IN), lines.join("\n") + "\n", 0o644)
+}
+
+/// Returns a text that changes with the program, and with every file that the services read at their start.
+pub(super) fn inputs(plan: &Plan) -> String {
+    let mut paths = vec![PROGRAM.into(), UNIT.into(), layout::settings_file()];
+    paths.extend(Role::ALL.map(layout::role_file));
+    paths.extend([CREDENTIALS, LOGINS].into_iter().flat_map(|folder| layout::contents(Path::new(folder))));
+    paths.extend(plan.named_files.iter().filter(|path| !path.starts_with("/run")).cloned());
+    paths.sort();
+    paths.dedup();
+
+    // The change time is used, because `dpkg` and `cp -p` set the modification time.
+    let describe = |path: &PathBuf| {
+        let file = path.metadata().ok()?;
+        Some(format!("{} {}.{:09}\n", path.display(), file.ctime(), file.ctime_nsec()))
+    };
+    paths.iter().filter_map(describe).collect()
+}
+
+/// Returns true if all units are enabled and active.
+pub(super) fn are_running(plan: &Plan) -> bool {
+    let runs =
+        |unit: &String| property(unit, "UnitFileState") == "enabled" && property(unit, "ActiveState") == "active";
+    units(plan).iter().all(runs)
+}
+
+/// Returns true if the owner has changed the unit of a role with `systemctl edit`.
+pub(super) fn has_override(role: Role) -> bool {
+    !layout::contents(Path::new(&format!("/etc/systemd/system/{}.d", unit_of(role)))).is_empty()
+}
+
+/// Enables and restarts the units, and waits until each role works.
+pub(super) async fn restart(steps: &Steps, plan: &Plan) -> Result<(), Failure> {
+    let units = units(plan);
+    let units: Vec<&str> = units.iter().map(String::as_str).collect();
+
+    steps.change(format_args!("enable and restart {}", units.join(", ")), || {
+        systemctl(&[&["enable"], &units[..]].concat())?;
+        systemctl(&["daemon-reload"])?;
+        systemctl(&["restart", TARGET])?;
+        systemctl(&[&["start"], &units[..]].concat())
+    })?;
+
+    for role in plan.roles.iter().filter(|role| !steps.is_dry_run && !is_masked(&unit_of(**role))) {
+        wait_for(*role).await?;
+    }
+    Ok(())
+}
+
+/// Waits for a heartbeat of the unit's process, which proves that it has accepted its settings and its database.
+async fn wait_for(role: Role) -> Result<(), Failure> {
+    let unit = unit_of(role);
+    let processes = Processes::new(deployment::client()?);
+    let started = Instant::now();
+
+    while started.elapsed() < START_TIMEOUT && property(&unit, "ActiveState") == "active" {
+        let pid = property(&unit, "MainPID");
+        let is_unit = |process: &ProcessRow| process.serves(role.name()) && process.heartbeat.pid.to_string() == pid;
+
+        if processes.all().await?.iter().any(is_unit) {
+            return Ok(());
+        }
+        tokio::time::sleep(POLL_EVERY).await;
+    }
+
+    let log = program::run("journalctl", &["--unit", &unit, "--lines=8", "--output=cat"]).unwrap_or_default();
+    Err(Failure::other(format!(
+        "{unit} has not started. Fix the cause, and run setup again. Its log ends with:\n{log}"
+    )))
+}
+
+/// Returns the units to run. The owner turns one off by masking it.
+fn units(plan: &Plan) -> Vec<String> {
+    let roles = plan.roles.iter().copied().map(unit_of);
+    roles.chain([TARGET, TIMER].map(str::to_owned)).filter(|unit| !is_masked(unit)).collect()
+}
+
+fn unit_of(role: Role) -> String {
+    format!("overdue@{}.service", role.name())
+}
+
+fn is_masked(unit: &str) -> bool {
+    property(unit, "LoadState") == "masked"
+}
+
+fn property(unit: &str, name: &str) -> String {
+    systemctl(&["show", "--value", "--property", name, unit]).unwrap_or_default()
+}
+
+fn systemctl(arguments: &[&str]) -> Result<String> {
+    program::run("systemctl", arguments)
+}
