@@ -7,19 +7,24 @@
 # Console:  http://127.0.0.1:8081/console, as `admin` with the password in secrets.d/console-password
 #
 # Attach your order service to the network `overdue_default`. It reaches PostgreSQL and RabbitMQ by the URLs in secrets.d.
-# docs/deploy.md has the commands that create an order and show its close.
+# docs/containers.md shows how to close a first order, and how to add a shop file and gateway keys.
 name: overdue
 
 x-overdue: &overdue
   image: overdue:0.1.0
   # The service `migrate` builds the image; the others reuse it.
   pull_policy: never
+  # Your settings, as OVERDUE_… lines. Variables under `environment` override them.
+  env_file: [{ path: ./overdue.env, required: false }]
   environment: &environment
     OVERDUE_DATABASE_URL_FILE: /run/secrets/database-url
     OVERDUE_AMQP_URL_FILE: /run/secrets/amqp-url
     OVERDUE_MANAGEMENT_URL_FILE: /run/secrets/management-url
-    OVERDUE_PAYMENT_TIMEOUTS: 30m
   secrets: [database-url, amqp-url, management-url]
+  # Your shop file and gateway keys.
+  volumes: [./secrets.d/credentials:/etc/overdue/credentials:ro]
+  # This name reaches a shop's database on the host. Only Docker Desktop defines it by default.
+  extra_hosts: [host.docker.internal:host-gateway]
   read_only: true
   cap_drop: [ALL]
   security_opt: [no-new-privileges:true]
@@ -45,7 +50,7 @@ services:
     healthcheck: { test: [CMD, pg_isready, --host, 127.0.0.1, --username, overdue], interval: 2s, retries: 30 }
 
   rabbitmq:
-    # RabbitMQ supports upgrades to 4.3 only from 4.2. docs/deploy.md describes how to upgrade an older volume.
+    # RabbitMQ supports upgrades to 4.3 only from 4.2. docs/containers.md shows how to upgrade an older volume.
     image: rabbitmq:${RABBITMQ_VERSION:-4.3}-management
     # RabbitMQ names its data directory after the host, so the name must not change.
     hostname: rabbitmq

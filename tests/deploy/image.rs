@@ -46,7 +46,7 @@ async fn secrets_are_completed_and_kept() {
 }
 
 /// Runs a copy of the script `secrets` in this folder, and returns the folder of the secrets.
-async fn create_secrets(folder: &Path) -> PathBuf {
+pub(crate) async fn create_secrets(folder: &Path) -> PathBuf {
     std::fs::create_dir_all(folder).expect("a folder");
     std::fs::copy(repository("deploy/docker/secrets"), folder.join("secrets")).expect("the script");
     succeeds(tool("sh").arg(folder.join("secrets"))).await;
@@ -119,7 +119,7 @@ async fn console_needs_its_password(root: &Path, address: &str) {
 
 /// Runs each `docker compose exec` of the manual with the settings of its service. The last one shows the order.
 async fn commands_of_the_manual_close_an_order(root: &Path, services: &BTreeMap<String, Service>) {
-    let block = code_blocks(&section("docs/deploy.md", "Docker Compose"), "sh").remove(0);
+    let block = code_blocks(&section("docs/containers.md", "Docker Compose"), "sh").remove(0);
     let commands = block.lines().filter_map(|line| line.split('#').next()?.split_once("docker compose exec "));
     let commands: Vec<Vec<&str>> = commands.map(|(_, words)| words.split_whitespace().collect()).collect();
     let run = async |words: &[&str]| {

@@ -18,7 +18,7 @@ async fn rendered(values: &str, settings: &[&str]) -> (Vec<Value>, Vec<String>) 
     split(&succeeds(command.args(settings)).await)
 }
 
-fn split(json: &str) -> (Vec<Value>, Vec<String>) {
+pub(crate) fn split(json: &str) -> (Vec<Value>, Vec<String>) {
     let mut all: Value = serde_json::from_str(json).expect("JSON");
     (all["objects"].as_array().cloned().expect("objects"), serde_json::from_value(all["wrong"].take()).expect("texts"))
 }
@@ -126,12 +126,17 @@ pub(crate) async fn bad_values() -> String {
         ("settings.OVERDUE_WECHAT_MCHID=1900000001", "OVERDUE_WECHAT_MCHID"),
         ("image.digest=\"latest\"", "digest"),
         ("migrate=null", "migrate"),
+        ("shopFile=\"shop.toml\"", "--set-file"),
     ];
     for (setting, word) in cases {
         let (_, wrong) = rendered("small", &[setting]).await;
         assert!(wrong.iter().any(|text| text.contains(word)), "{setting}: {wrong:?}");
     }
-    format!("{} mistakes refused by name", cases.len())
+
+    let (_, wrong) = rendered("elsewhere", &["shopFile=\"url = ''\""]).await;
+    assert!(wrong.iter().any(|text| text.contains("OVERDUE_SHOP_URL")), "two shops: {wrong:?}");
+
+    format!("{} mistakes refused by name", cases.len() + 1)
 }
 
 /// Values that are odd, and right.

@@ -3,6 +3,7 @@
 //!
 //! `make test-deploy` does all of it; `make test-all` does what takes no release build.
 
+mod containers;
 mod database;
 mod image;
 mod kubernetes;
@@ -20,12 +21,15 @@ use futures_util::FutureExt as _;
 /// What was done with a part, in words for the table. A part that is wrong panics.
 type Check = (&'static str, fn() -> Pin<Box<dyn Future<Output = String>>>);
 
-const ALWAYS: [Check; 11] = [
+const ALWAYS: [Check; 14] = [
     ("Helm chart, small", || Box::pin(kubernetes::chart("small"))),
     ("Helm chart, production", || Box::pin(kubernetes::chart("production"))),
     ("Helm chart, orders elsewhere", || Box::pin(kubernetes::chart("elsewhere"))),
     ("Helm chart, bad values", || Box::pin(kubernetes::bad_values())),
     ("Helm chart, odd values", || Box::pin(kubernetes::odd_values())),
+    ("shop example, Helm", || Box::pin(containers::helm::example_watches_first())),
+    ("shop example, Helm upgrades", || Box::pin(containers::helm::upgrades_keep_the_mode())),
+    ("shop example, Compose", || Box::pin(containers::compose::example_watches_first())),
     ("RabbitMQ and PostgreSQL on Kubernetes", || Box::pin(kubernetes::servers())),
     ("database roles", || Box::pin(database::roles())),
     ("compose.yaml and Dockerfile", || Box::pin(image::files())),

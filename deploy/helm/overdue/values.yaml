@@ -2,7 +2,7 @@
 #   database-url    required: postgres://user:password@host/database?sslmode=verify-full&sslrootcert=system
 #   amqp-url        required: amqps://user:password@host/vhost
 #   api-token       required for the role api: 16 bytes or more
-# If you add other keys, such as the key of a payment gateway, name their files in `settings`. Do the same for the URL of
+# If you add other keys, such as the secret of an order service, name their files in `settings`. Do the same for the URL of
 # RabbitMQ's management API: without it there are no queue metrics, and the alerts on queues cannot fire.
 #   OVERDUE_MANAGEMENT_URL_FILE: /run/secrets/overdue/management-url
 existingSecret: overdue
@@ -25,6 +25,17 @@ settings:
 files:
   secret: ""
   configMap: ""
+  # Name of a Secret with the key files of payment gateways. Only worker, sweep, api and console mount it, at
+  # /etc/overdue/credentials. Name the files in `settings`.
+  credentials: ""
+
+# Text of the shop file: `--set-file shopFile=shop.toml`. The chart stores it in a Secret for worker, sweep, api and
+# console, and replaces their pods when it changes.
+shopFile: ""
+
+# A new release with `shopFile` runs `overdue watch start` before its first pod starts, with the Secret of `migrate`.
+# `helm template` and Argo CD treat every release as new: with them, set this to false before `overdue go-live`.
+watchFirst: true
 
 # Each role with at least one replica gets a Deployment. A role can also have its own `settings`, `resources`, `nodeSelector`,
 # `tolerations` and `annotations` for its pods, and its own `existingSecret`, so that it uses a database user and a broker user with
@@ -41,7 +52,7 @@ resources:
   requests: { cpu: 100m, memory: 64Mi }
   limits: { memory: 512Mi }
 
-# Nodes for the pods of the two jobs below, and of all roles without values of their own.
+# Nodes for the pods of the jobs, and of all roles without values of their own.
 nodeSelector: {}
 tolerations: []
 

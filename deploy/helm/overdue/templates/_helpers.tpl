@@ -44,6 +44,7 @@ nodeSelector: {{ $of.nodeSelector | default $root.Values.nodeSelector | default 
 tolerations: {{ $of.tolerations | default $root.Values.tolerations | default list | toJson }}
 {{- end }}
 
+{{- /* Settings of all containers. `volumeMounts` is last, so that a role can add to it. */}}
 {{- define "overdue.container" -}}
 image: {{ include "overdue.image" . | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
@@ -86,5 +87,20 @@ volumeMounts:
 - { name: OVERDUE_AMQP_URL_FILE, value: /run/secrets/overdue/amqp-url }
 {{- range $name, $value := mergeOverwrite (dict) ($root.Values.settings | default dict) (index . 1 | default dict) }}
 - { name: {{ $name }}, value: {{ $value | toString | quote }} }
+{{- end }}
+{{- end }}
+
+{{- /*
+Returns "true" if the job `watch` must run: before the release has created its objects. `.Release.IsInstall` is not
+enough, because `helm upgrade --install` repeats a failed installation as an upgrade.
+*/}}
+{{- define "overdue.startsWatch" -}}
+{{- if and .Values.shopFile .Values.watchFirst }}
+{{- $name := include "overdue.name" . }}
+{{- $existing := lookup "v1" "Secret" .Release.Namespace (printf "%s-shop-file" $name) }}
+{{- range $role, $_ := .Values.roles }}
+{{- $existing = or $existing (lookup "apps/v1" "Deployment" $.Release.Namespace (printf "%s-%s" $name $role)) }}
+{{- end }}
+{{- if not $existing }}true{{ end }}
 {{- end }}
 {{- end }}

@@ -1,9 +1,14 @@
-{{- /* Both jobs run, one after the other, before any object of the release changes. A rollback only runs `migrate`, so it needs no broker. */}}
+{{- /* The jobs run, one after the other, before any object of the release changes. A rollback only runs `migrate`, so it needs no broker. */}}
 {{- $jobs := list
   (dict "name" "migrate" "weight" "-2" "hook" "pre-install,pre-upgrade,pre-rollback" "of" .Values.migrate
         "args" (.Values.migrate.roles | ternary (list "migrate" "--roles") (list "migrate")))
   (dict "name" "topology" "weight" "-1" "hook" "pre-install,pre-upgrade" "of" .Values.topology
         "args" (list "topology" "declare")) }}
+{{- if include "overdue.startsWatch" . }}
+{{- $jobs = append $jobs
+  (dict "name" "watch" "weight" "0" "hook" "pre-install,pre-upgrade" "args" (list "watch" "start")
+        "of" (dict "enabled" true "existingSecret" .Values.migrate.existingSecret)) }}
+{{- end }}
 {{- range $job := $jobs }}
 {{- if $job.of.enabled }}
 ---

@@ -1,6 +1,12 @@
 {{- range $role, $of := .Values.roles }}
 {{- if gt (int $of.replicas) 0 }}
 {{- $name := printf "%s-%s" (include "overdue.name" $) $role }}
+{{- /* The console needs the shop and the gateways for its pages Doctor and Watch. */}}
+{{- $readsOrders := has $role (list "worker" "sweep" "api" "console") }}
+{{- $shopFile := and $readsOrders $.Values.shopFile }}
+{{- $credentials := and $readsOrders ($.Values.files).credentials }}
+{{- $annotations := deepCopy ($of.annotations | default dict) }}
+{{- with $shopFile }}{{ $_ := set $annotations "checksum/shop-file" (sha256sum .) }}{{ end }}
 ---
 apiVersion: apps/v1
 kind: Deployment
@@ -22,7 +28,7 @@ spec:
       labels:
         {{- include "overdue.labels" $ | nindent 8 }}
         app.kubernetes.io/component: {{ $role }}
-      {{- with $of.annotations }}
+      {{- with $annotations }}
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}
     spec:
@@ -42,11 +48,20 @@ spec:
       containers:
         - name: {{ $role }}
           {{- include "overdue.container" $ | nindent 10 }}
+            {{- if $shopFile }}
+            - { name: shop-file, mountPath: /run/secrets/shop, readOnly: true }
+            {{- end }}
+            {{- if $credentials }}
+            - { name: credentials, mountPath: /etc/overdue/credentials, readOnly: true }
+            {{- end }}
           args: [run, --only, {{ $role }}]
           env:
             {{- include "overdue.environment" (list $ $of.settings) | nindent 12 }}
             - { name: OVERDUE_LISTEN, value: {{ eq $.Values.listen "::" | ternary "[::]:8080" "0.0.0.0:8080" | quote }} }
             - { name: OVERDUE_SHUTDOWN_TIMEOUT, value: {{ printf "%ds" (int $.Values.shutdownSeconds) }} }
+            {{- if $shopFile }}
+            - { name: OVERDUE_SHOP_FILE, value: /run/secrets/shop/shop.toml }
+            {{- end }}
             {{- if eq $role "api" }}
             - { name: OVERDUE_API_TOKEN_FILE, value: /run/secrets/overdue/api-token }
             {{- end }}
@@ -62,6 +77,14 @@ spec:
           resources: {{- toYaml ($of.resources | default $.Values.resources) | nindent 12 }}
       volumes:
         {{- include "overdue.volumes" (list $ ($of.existingSecret | default $.Values.existingSecret)) | nindent 8 }}
+        {{- if $shopFile }}
+        - name: shop-file
+          secret: { secretName: {{ include "overdue.name" $ }}-shop-file, defaultMode: 0440 }
+        {{- end }}
+        {{- with $credentials }}
+        - name: credentials
+          secret: { secretName: {{ quote . }}, defaultMode: 0440 }
+        {{- end }}
 {{- if gt (int $of.replicas) 1 }}
 ---
 apiVersion: policy/v1
