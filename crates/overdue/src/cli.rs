@@ -7,14 +7,14 @@ use clap::{CommandFactory, Parser, Subcommand};
 
 use crate::commands::{
     audit, console_password, gateway, healthcheck, late_payments, manual, migrate, notify, order, parked, prune,
-    publish, refunds, settings, shop, stock, timer, topology, vectors, watch, webhook,
+    publish, refunds, shop, stock, timer, topology, vectors, watch, webhook,
 };
 use crate::failure::{EXIT_CODES, Failure};
 use crate::installed::Invocation;
 use crate::private_servers::supervisor;
 use crate::settings::env::{self, ArgExt as _};
 use crate::settings::{AuthoritySettings, LogSettings, SETTINGS_DIR};
-use crate::{demo, dev, doctor, run, setup};
+use crate::{demo, dev, doctor, effective_settings, run, setup};
 
 /// Location of the pages that messages name.
 const MANUAL: &str = "Manual:
@@ -43,7 +43,7 @@ pub(crate) enum Command {
     /// Install or upgrade Overdue on this machine, or apply changed settings. Needs the Debian package and root
     Setup(Box<setup::Args>),
     /// Print the effective settings and their sources, without secrets
-    Settings(Box<settings::Args>),
+    Settings(Box<effective_settings::Args>),
     /// Apply the database schema of this version
     Migrate(migrate::Args),
     /// Create, verify or print the exchanges, queues and bindings that Overdue needs in RabbitMQ
@@ -148,7 +148,7 @@ impl Command {
         match self {
             Self::Dev(args) => dev::run(*args).await,
             Self::Setup(args) => Box::pin(setup::run(&args, invocation)).await,
-            Self::Settings(args) => settings::run(&args, invocation, Cli::command()),
+            Self::Settings(args) => effective_settings::run(&args, invocation, Cli::command()),
             Self::Migrate(args) => migrate::run(&args).await,
             Self::Topology(args) => topology::run(args).await,
             Self::Run(args) => run::run(&args).await,

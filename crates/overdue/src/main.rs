@@ -6,6 +6,7 @@ mod copied_database;
 mod demo;
 mod dev;
 mod doctor;
+mod effective_settings;
 mod evidence_text;
 mod failure;
 mod gateway_checks;

@@ -129,7 +129,8 @@ impl OrderLocation {
         self.shop_address().map(|(place, address)| format!("{place} at {address}"))
     }
 
-    fn shop_address(&self) -> Option<(&'static str, String)> {
+    /// Returns the kind of the place that has the orders, and the address under which it is registered.
+    pub(crate) fn shop_address(&self) -> Option<(&'static str, String)> {
         match self {
             Self::Database => None,
             Self::ShopService(service) => Some(("the shop's service", service.host())),

@@ -40,7 +40,7 @@ pub use money::*;
 pub use monitoring::*;
 pub use orders::*;
 pub use parked::*;
-pub use registered_services::{ServiceKind, claim_registrations, register_services};
+pub use registered_services::{ServiceKind, claim_registrations, register_services, registered_service_names};
 pub use reminders::{DueReminder, ReminderAction, ReminderSearch, Reminders};
 pub use sql::StoreError;
 pub use stopped_endpoints::{StoppedEndpoint, StoppedEndpoints};

@@ -68,7 +68,9 @@ pub(crate) const UNGUARDED: &str = "set local overdue.is_program = off";
 impl Mode {
     /// Returns the mode of the deployment.
     pub async fn of(client: &Client) -> Result<Self, StoreError> {
-        Ok(watch_period(client).await?.map_or(Self::Closing, |period| period.mode()))
+        // The query also works before an upgrade's migration, which `watch_period` does not.
+        let watches = client.query("select from watch_mode where ended_at is null", &[]).await?;
+        Ok(if watches.is_empty() { Self::Closing } else { Self::Watching })
     }
 }
 

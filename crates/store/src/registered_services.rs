@@ -51,6 +51,12 @@ pub async fn register_services(
     Ok(foreign)
 }
 
+/// Returns the names of the services that processes have registered.
+pub async fn registered_service_names(client: &Client, kind: ServiceKind) -> Result<Vec<String>, StoreError> {
+    let rows = client.query("select name from registered_services where kind = $1", &[&kind.as_str()]).await?;
+    Ok(rows.iter().map(|row| row.try_get(0)).collect::<Result<_, _>>()?)
+}
+
 /// Makes this database the owner of all gateway accounts and services that it has on record. This is for a copy that
 /// has replaced the original, for example after a move to another server.
 pub async fn claim_registrations(client: &Client) -> Result<(), StoreError> {

@@ -1,6 +1,6 @@
-//! The subcommands of `overdue`, except `run`, `doctor`, `setup`, `dev` and `demo`, which are modules beside this one.
-//! The private modules are parts of `publish` (`id_list`, `csv_quotes`) and of `shop` (`shop_service`, whose
-//! report `gateway` also uses).
+//! The subcommands of `overdue`, except `run`, `doctor`, `setup`, `settings`, `dev` and `demo`, which are modules
+//! beside this one. `cli.rs` calls them. The private modules are parts of `publish` (`id_list`, `csv_quotes`) and of
+//! `shop` (`shop_service`, whose report `gateway` also uses).
 
 pub(crate) mod audit;
 pub(crate) mod console_password;
@@ -17,7 +17,6 @@ pub(crate) mod parked;
 pub(crate) mod prune;
 pub(crate) mod publish;
 pub(crate) mod refunds;
-pub(crate) mod settings;
 pub(crate) mod shop;
 mod shop_service;
 pub(crate) mod stock;

@@ -1,4 +1,4 @@
-//! Rules by which a command gets installed settings. A script that names its own servers, shop or gateway account must
+//! Rules by which a command gets installed settings. A script that names its own servers or another shop must
 //! never receive the credentials of this machine's deployment.
 
 use std::io::ErrorKind;
@@ -76,7 +76,7 @@ impl Invocation {
 
         let mut installed = self.read();
         if self.names_other_shop(&given, &installed) {
-            installed.retain(|name, _| !name.starts_with(env::SHOP_PREFIX));
+            return Variables::new();
         }
 
         installed.retain(|name, value| env::is_set(value) && !given.keys().any(|other| is_same_setting(name, other)));
@@ -106,13 +106,18 @@ impl Invocation {
         file.variables
     }
 
-    /// Returns true if the call names another shop, whose URL the installed one would otherwise replace.
+    /// Returns true if the call names a shop other than the installed one. A copy of the shop file is the same shop.
     fn names_other_shop(&self, given: &Variables, installed: &Variables) -> bool {
         let file_in = |variables: &Variables| variables.get(env::OVERDUE_SHOP_FILE.name).map(PathBuf::from);
-        let real_path = |path: Option<PathBuf>| path?.canonicalize().ok();
+        let content = |path: Option<PathBuf>| text::read_again(&path?);
 
+        // An unreadable file counts as another one, except under the installed path.
         let file = self.shop_file.clone().or_else(|| file_in(given));
-        let is_other_file = file.is_some() && real_path(file) != real_path(file_in(installed));
-        is_other_file || given.contains_key(env::OVERDUE_SHOP_URL.name)
+        let is_copy = content(file.clone()).is_some_and(|text| Some(text) == content(file_in(installed)));
+        let is_other_file = file.is_some() && file != file_in(installed) && !is_copy;
+
+        let urls = [env::OVERDUE_SHOP_URL, env::OVERDUE_SHOP_DATABASE_URL, env::OVERDUE_SHOP_DATABASE_URL_FILE];
+        let is_other = |name| given.get(name).is_some_and(|url| installed.get(name) != Some(url));
+        is_other_file || urls.iter().any(|url| is_other(url.name))
     }
 }

@@ -268,9 +268,6 @@ pub(crate) const PREFIX: &str = "OVERDUE_";
 /// (`previous_accounts.rs`).
 pub(crate) const PREVIOUS_PREFIX: &str = "OVERDUE_PREVIOUS_";
 
-/// Prefix of the variables that describe the shop.
-pub(crate) const SHOP_PREFIX: &str = "OVERDUE_SHOP_";
-
 /// Variables without an effect, which deployments may still set. `overdue run` warns about them.
 const IGNORED: [&str; 20] = [
     "OVERDUE_DATABASE_CONNECT_TIMEOUT",

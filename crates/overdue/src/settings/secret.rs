@@ -10,8 +10,10 @@ use super::env::Variable;
 use crate::failure::Failure;
 
 /// Advice if the URL of a server is not set.
-pub(super) const URL_ADVICE: &str = r#"To use the settings of `overdue setup`, run it as root and without URLs.
-To connect to a running `overdue dev`, run: eval "$(overdue dev env)""#;
+pub(super) const URL_ADVICE: &str = concat!(
+    "To use the settings of `overdue setup`, run the command as root, without URLs or another shop.\n",
+    r#"To connect to a running `overdue dev`, run: eval "$(overdue dev env)""#,
+);
 
 /// Returns the secret, or the content of the file that holds it, without a final line end. The last argument has the
 /// variables of the secret and of its file, for error messages.

@@ -6,8 +6,9 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result, anyhow};
 
+use super::layout::{self, CONSOLE_USERS};
+use super::services;
 use super::steps::Steps;
-use super::{layout, services};
 use crate::failure::Failure;
 use crate::settings::env::{self, Variable};
 use crate::settings::{Role, address};
@@ -16,7 +17,6 @@ use crate::settings::{Role, address};
 const PORTS: Range<u16> = 8470..8500;
 
 const USER: &str = "admin";
-const USERS_FILE: &str = "/etc/overdue/credentials/console-users.toml";
 const PASSWORD_FILE: &str = "/etc/overdue/logins/console-password";
 
 /// Fails if the console could not listen at a requested address.
@@ -48,7 +48,7 @@ pub(super) fn configure(steps: &Steps, requested: Option<SocketAddr>) -> Result<
 
     let has_proxy = installed(env::OVERDUE_CONSOLE_TRUST_HEADER)?.is_some();
     let login = match installed(env::OVERDUE_CONSOLE_USERS_FILE)? {
-        Some(file) if file != USERS_FILE => format!("the users in {file}"),
+        Some(file) if file != CONSOLE_USERS => format!("the users in {file}"),
         None if has_proxy || is_configured_by_hand => "as you have configured it".to_owned(),
         _ => create_user(steps)?,
     };
@@ -59,16 +59,16 @@ pub(super) fn configure(steps: &Steps, requested: Option<SocketAddr>) -> Result<
 fn create_user(steps: &Steps) -> Result<String> {
     let mut login = format!("{USER}, whose first password is in {PASSWORD_FILE}");
 
-    if !Path::new(USERS_FILE).exists() {
+    if !Path::new(CONSOLE_USERS).exists() {
         let password = local::random_word()?;
         let hash = console::hash_password(&password).map_err(|error| anyhow!("cannot hash the password: {error}"))?;
 
         steps.write(Path::new(PASSWORD_FILE), format!("{password}\n"), 0o600)?;
-        steps.write(Path::new(USERS_FILE), format!("[{USER}]\nrole = \"act\"\npassword = \"{hash}\"\n"), 0o640)?;
+        steps.write(Path::new(CONSOLE_USERS), format!("[{USER}]\nrole = \"act\"\npassword = \"{hash}\"\n"), 0o640)?;
         login = format!("{USER}, password {password} (also in {PASSWORD_FILE})");
     }
 
-    steps.set(&layout::role_file(Role::Console), env::OVERDUE_CONSOLE_USERS_FILE, USERS_FILE)?;
+    steps.set(&layout::role_file(Role::Console), env::OVERDUE_CONSOLE_USERS_FILE, CONSOLE_USERS)?;
     Ok(login)
 }
 

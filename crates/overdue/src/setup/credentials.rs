@@ -8,7 +8,6 @@ use std::path::Path;
 use anyhow::Result;
 
 use super::layout::{self, CREDENTIALS, GROUP, LOGINS};
-use super::logins::Server;
 use super::plan::Plan;
 use super::program;
 use super::steps::Steps;
@@ -29,7 +28,7 @@ pub(super) fn store(steps: &Steps, plan: &Plan) -> Result<()> {
         if let Some(previous) = fs::read(path).ok().filter(|previous| previous != content) {
             steps.write(&path.with_added_extension("previous"), previous, 0o600)?;
         }
-        steps.write(path, content, if is_private(path, plan) { 0o600 } else { 0o640 })?;
+        steps.write(path, content, if is_private(path, content, plan) { 0o600 } else { 0o640 })?;
     }
 
     for (variable, path) in &plan.additions {
@@ -49,27 +48,50 @@ pub(super) fn protect(steps: &Steps, plan: &Plan) -> Result<()> {
     // The folder is opened last, when its private files are protected.
     let paths = layout::contents(Path::new(CREDENTIALS)).into_iter().filter(|path| !path.is_symlink());
     for path in paths.chain([CREDENTIALS.into()]) {
-        let (mode, group, readers) = match path.is_file() {
-            true if is_private(&path, plan) => (0o600, Some(0), "root"),
-            true => (0o640, group, "root and the services"),
-            false => (FOLDER_MODE, group, "root and the services"),
-        };
-
-        let present = path.metadata().map(|file| (file.uid(), Some(file.gid()), file.mode() & 0o7777));
-        if present.ok() != Some((0, group, mode)) {
-            steps.change(format_args!("let only {readers} read {}", path.display()), || {
-                chown(&path, Some(0), group)?;
-                Ok(fs::set_permissions(&path, Permissions::from_mode(mode))?)
-            })?;
+        if !path.is_file() {
+            share(steps, &path, group, FOLDER_MODE)?;
+        } else if is_private(&path, &text::read_bytes(&path)?, plan) {
+            hide(steps, &path, group)?;
+        } else {
+            share(steps, &path, group, 0o640)?;
         }
     }
     Ok(())
 }
 
-/// Returns true for the URL of a server, including backups and the URLs of single roles, unless a setting names it.
-fn is_private(path: &Path, plan: &Plan) -> bool {
-    let name = path.file_name().unwrap_or_default().to_string_lossy();
-    let is_url = Server::ALL.iter().any(|server| name.contains(server.credential()));
+fn share(steps: &Steps, path: &Path, group: Option<u32>, mode: u32) -> Result<()> {
+    let present = path.metadata().ok().map(|file| (file.uid(), Some(file.gid()), file.mode() & 0o7777));
+    if present == Some((0, group, mode)) {
+        return Ok(());
+    }
+
+    if present.is_some_and(|(user, other, _)| user != 0 || (other != Some(0) && other != group)) {
+        steps.note(format!("{} had another owner or group; its readers must join the group {GROUP}", path.display()));
+    }
+    steps.change(format_args!("let only root and the services read {}", path.display()), || {
+        chown(path, Some(0), group)?;
+        Ok(fs::set_permissions(path, Permissions::from_mode(mode))?)
+    })
+}
+
+/// Removes the permissions that the roles have. A group of the owner keeps its own.
+fn hide(steps: &Steps, path: &Path, group: Option<u32>) -> Result<()> {
+    let file = path.metadata()?;
+    let of_roles = if Some(file.gid()) == group { 0o077 } else { 0o007 };
+    if file.mode() & of_roles == 0 {
+        return Ok(());
+    }
+
+    let restrict = || Ok(fs::set_permissions(path, Permissions::from_mode(file.mode() & !of_roles))?);
+    steps.change(format_args!("hide {} from the services", path.display()), restrict)
+}
+
+/// Returns true for a file with a URL, such as the login of commands or its backup, unless a setting names it.
+fn is_private(path: &Path, content: &[u8], plan: &Plan) -> bool {
+    let content = String::from_utf8_lossy(content);
+    let scheme = text::bare(&content).split_once("://").map(|(scheme, _)| scheme);
+
+    let is_url = scheme.is_some_and(|scheme| scheme.bytes().all(|byte| byte.is_ascii_alphabetic()));
     is_url && !plan.named_files.iter().any(|named| named == path)
 }
 

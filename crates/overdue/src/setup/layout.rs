@@ -21,6 +21,9 @@ pub(super) const GROUP: &str = "overdue-credentials";
 /// Folder with the passwords that setup has generated, which only root can read.
 pub(super) const LOGINS: &str = "/etc/overdue/logins";
 
+/// Users of the console, which setup creates.
+pub(super) const CONSOLE_USERS: &str = "/etc/overdue/credentials/console-users.toml";
+
 /// Script that `overdue-notify.service` runs.
 pub(super) const NOTIFY_SCRIPT: &str = "/etc/overdue/notify";
 

@@ -12,6 +12,7 @@ mod plan;
 mod postgresql;
 mod program;
 mod rabbitmq;
+mod sandbox;
 mod services;
 mod steps;
 mod validation;

@@ -6,14 +6,12 @@ use std::path::{Path, PathBuf};
 use secrecy::{ExposeSecret as _, SecretString};
 
 use super::args::{Args, is_stored};
-use super::layout;
 use super::logins::{COMMANDS, Server, read_url};
-use super::validation;
+use super::{layout, sandbox, validation};
 use crate::failure::Failure;
 use crate::installed::Variables;
+use crate::settings::Role;
 use crate::settings::env::{self, Variable};
-use crate::settings::{Role, from_variables};
-use crate::{run, settings};
 
 pub(super) struct Plan {
     /// Servers on which setup creates the users.
@@ -48,10 +46,7 @@ impl Plan {
         plan.add_server(Server::RabbitMq, args.broker.is_set().then(|| args.broker.url()).transpose()?)?;
         plan.add_shop(args)?;
 
-        let settings: run::Args = from_variables(&plan.variables)?;
-        from_variables::<settings::LogSettings>(&plan.variables)?;
-        from_variables::<settings::AuthoritySettings>(&plan.variables)?.install()?;
-        validation::check(&settings, &plan.managed).await?;
+        plan.validate().await?;
         Ok(plan)
     }
 
@@ -96,9 +91,6 @@ impl Plan {
             if is_wanted {
                 self.roles.push(role);
             }
-
-            from_variables::<run::Args>(&own)?;
-            self.named_files.extend(validation::readable_files(&own)?);
         }
         Ok(())
     }
@@ -120,7 +112,7 @@ impl Plan {
         let given = given.map(|url| url.expose_secret().to_owned());
 
         match (&stored, &given) {
-            (None, Some(url)) => self.files.push((path, format!("{url}\n").into())),
+            (None, Some(url)) => self.files.push((path.clone(), format!("{url}\n").into())),
             (Some(stored), Some(given)) if stored != given => {
                 let advice = format!("to move the deployment, edit {} (docs/deploy.md)", path.display());
                 return Err(Failure::settings(format!("this machine uses another URL for {server}; {advice}")));
@@ -131,7 +123,15 @@ impl Plan {
         let url = stored.or(given);
         if url == generated {
             self.managed.push(server);
+        } else if server.login_file(Role::Relay.name()).exists() {
+            return Err(Failure::settings(format!(
+                "{} differs from the URL that setup created, so all roles would share that login. To accept this, \
+                 delete {}. Otherwise delete the first file, and setup creates it again",
+                path.display(),
+                server.login_file("*").display()
+            )));
         }
+
         self.variables.extend(url.map(|url| (server.variable().to_string(), url)));
         Ok(())
     }
@@ -155,9 +155,34 @@ impl Plan {
         }
 
         // The given shop file is added last, because the services read only its copy.
-        self.named_files.extend(validation::readable_files(&self.variables)?);
+        self.named_files.extend(sandbox::readable_files(&self.variables)?);
         if let Some(path) = &args.shop_file {
             self.variables.insert(env::OVERDUE_SHOP_FILE.to_string(), path.display().to_string());
+        }
+        Ok(())
+    }
+
+    /// Checks the common settings, and those of each role with a file of its own.
+    async fn validate(&mut self) -> Result<(), Failure> {
+        if self.variables.contains_key(env::OVERDUE_LISTEN.name) {
+            let problem = format!("the roles cannot share the port of {}", env::OVERDUE_LISTEN);
+            return Err(Failure::settings(format!(
+                "{problem}: move it to a role's file, such as /etc/overdue/api.env"
+            )));
+        }
+        validation::check(&self.variables, &self.managed).await?;
+
+        for path in self.roles.iter().copied().map(layout::role_file).filter(|path| path.exists()) {
+            let mut own = layout::variables(&path)?;
+            own.retain(|_, value| !is_provided_later(Path::new(value)));
+            self.named_files.extend(sandbox::readable_files(&own)?);
+
+            let mut merged = self.variables.clone();
+            merged.retain(|name, _| !own.keys().any(|other| env::is_same_setting(name, other)));
+            merged.extend(own);
+
+            let checked = validation::check(&merged, &self.managed).await;
+            checked.map_err(|failure| failure.with_advice(&format!("This concerns {}.", path.display())))?;
         }
         Ok(())
     }
@@ -171,4 +196,9 @@ impl Plan {
         self.additions.push((variable, path.clone()));
         self.named_files.push(path);
     }
+}
+
+/// Returns true for a missing file that setup will create, or that systemd passes only to a running unit.
+fn is_provided_later(path: &Path) -> bool {
+    !path.exists() && (path == Path::new(layout::CONSOLE_USERS) || path.starts_with("/run/credentials"))
 }

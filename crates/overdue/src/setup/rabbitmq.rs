@@ -121,9 +121,7 @@ impl RabbitMq {
             "users": [{ "name": user, "password": password, "tags": tags }],
             "permissions": [permission],
         });
-        steps.change(format_args!("set up the RabbitMQ user {user}"), || {
-            program::run_with_input("rabbitmqctl", &["import_definitions"], &definitions.to_string())
-        })
+        steps.change(format_args!("set up the RabbitMQ user {user}"), || import(&definitions))
     }
 
     /// Installs the recommended settings on a node that nobody else has configured or uses.
@@ -193,6 +191,17 @@ async fn accepts(login: &str) -> bool {
     let Ok(mut settings) = defaults::<BrokerSettings>() else { return false };
     settings.amqp_url_file = Some(Server::RabbitMq.login_file(login));
     servers::broker(&settings, "setup").await.is_ok()
+}
+
+/// Imports definitions from a private file, because RabbitMQ 4.0.5 hangs if it reads them from standard input.
+fn import(definitions: &Value) -> Result<String> {
+    const FILE: &str = "/run/overdue-setup.json";
+    local::write_private(Path::new(FILE), definitions.to_string())?;
+
+    let shared = program::run("chown", &["rabbitmq", FILE]);
+    let imported = shared.and_then(|_| program::run("rabbitmqctl", &["import_definitions", FILE]));
+    std::fs::remove_file(FILE)?;
+    imported
 }
 
 fn query<T: DeserializeOwned>(arguments: &[&str]) -> Result<T> {

@@ -1,34 +1,31 @@
-//! Checks for mistakes with which the services would not start, or would change the mode.
+//! Checks for settings with which a role would not start, or would close orders that it has never watched.
 
-use std::os::unix::fs::MetadataExt as _;
-use std::path::{Path, PathBuf};
-
-use clap::{Args as _, Command};
 use database::Client;
-use store::{GatewayEntry, Mode};
+use secrecy::ExposeSecret as _;
+use shop_file::ShopFile;
+use store::{GatewayEntry, Mode, ServiceKind};
 
-use super::layout::{self, CREDENTIALS};
 use super::logins::Server;
+use super::{layout, sandbox};
 use crate::failure::Failure;
 use crate::gateways::gateways;
 use crate::installed::Variables;
 use crate::order_location::{OrderLocation, check_late_payments};
-use crate::settings::{AuthoritySettings, GatewayName, RoleSettings, check_is_path, env};
+use crate::settings::{
+    AuthoritySettings, GatewayName, LogSettings, RoleSettings, ShopDatabaseSettings, env, from_variables,
+};
 use crate::{run, servers};
 
-/// Folders that the unit's sandbox hides.
-const HIDDEN_FOLDERS: [&str; 5] = ["/home", "/root", "/run/user", "/tmp", "/var/tmp"];
-
-/// Checks the settings of all roles, the shop's database, and the servers that setup does not manage.
-pub(super) async fn check(settings: &run::Args, managed: &[Server]) -> Result<(), Failure> {
-    let run::Args { roles, http, .. } = settings;
-    if http.listen.is_some() {
-        let advice = "move it to the file of one role, such as /etc/overdue/api.env";
-        return Err(Failure::settings(format!("the roles cannot share the port of {}: {advice}", env::OVERDUE_LISTEN)));
-    }
+/// Checks the settings of a role, the shop's database, and the servers that setup does not manage.
+pub(super) async fn check(variables: &Variables, managed: &[Server]) -> Result<(), Failure> {
+    let run::Args { roles, http, .. } = from_variables(variables)?;
+    from_variables::<LogSettings>(variables)?;
+    from_variables::<AuthoritySettings>(variables)?.install()?;
+    check_urls(variables)?;
 
     roles.check()?;
     roles.webhooks.endpoints()?;
+    http.token()?;
     http.console.access()?;
     let gateways = gateways(&roles.gateways)?.entries();
 
@@ -46,77 +43,60 @@ pub(super) async fn check(settings: &run::Args, managed: &[Server]) -> Result<()
         servers::broker(&roles.broker, "setup").await?;
     }
 
-    match servers::single_client(&roles.database) {
-        Ok(client) => check_registrations(&client, roles, &orders, &gateways).await,
-        Err(_) => Ok(()),
+    // The remaining checks ignore failed queries, because the database or its tables may not exist yet.
+    let Ok(client) = servers::single_client(&roles.database) else { return Ok(()) };
+    if let Some(conflict) = conflict(&client, &roles, &orders, &gateways).await {
+        let advice = format!("Setup reads the settings of all roles from {}.", layout::settings_file().display());
+        return Err(Failure::settings(conflict).with_advice(&advice));
     }
+    check_mode(&client, &roles, &orders).await
 }
 
-/// Compares the settings with those that earlier processes have registered. A failed query is ignored, because the
-/// database or its tables may not exist yet.
-async fn check_registrations(
+fn check_urls(variables: &Variables) -> Result<(), Failure> {
+    for name in Server::ALL.map(|server| server.variable().name) {
+        variables.get(name).map_or(Ok(()), |url| sandbox::check_url(name, url))?;
+    }
+
+    let in_shop_file = || ShopFile::read(variables.get(env::OVERDUE_SHOP_FILE.name)?.as_ref(), None).ok()?.url;
+    let shop_url = from_variables::<ShopDatabaseSettings>(variables)?.url_text()?.or_else(in_shop_file);
+    shop_url.map_or(Ok(()), |url| sandbox::check_url("the shop's URL", url.expose_secret()))
+}
+
+/// Compares the settings with those that earlier processes have registered.
+async fn conflict(
     client: &Client,
     settings: &RoleSettings,
     orders: &OrderLocation,
     gateways: &[GatewayEntry],
-) -> Result<(), Failure> {
-    let Ok(Some(_)) = store::registered_order_location(client).await else { return Ok(()) };
-    let advice = format!("Setup reads the settings of all roles from {}.", layout::settings_file().display());
-
-    if let Ok(Some(conflict)) = store::order_location_conflict(client, orders.registered()).await {
-        return Err(Failure::settings(conflict).with_advice(&advice));
+) -> Option<String> {
+    if let Some(conflict) = store::order_location_conflict(client, orders.registered()).await.ok()? {
+        return Some(conflict.to_string());
     }
 
     let default = settings.gateways.default.map(GatewayName::as_str);
-    if let Some(conflict) = store::gateway_conflicts(client, gateways, default).await.unwrap_or_default().first() {
-        return Err(Failure::settings(conflict).with_advice(&advice));
-    }
-
-    if settings.mode.watch && Mode::of(client).await == Ok(Mode::Closing) {
-        let advice = "remove it, or run `overdue watch start`";
-        return Err(Failure::settings(format!(
-            "{} would stop Overdue from closing orders: {advice}",
-            env::OVERDUE_WATCH
-        )));
-    }
-    Ok(())
+    Some(store::lasting_gateway_conflicts(client, gateways, default).await.ok()?.first()?.to_string())
 }
 
-/// Returns the files that these settings name. Fails if the services could not read one, although root can.
-pub(super) fn readable_files(variables: &Variables) -> Result<Vec<PathBuf>, Failure> {
-    let command = AuthoritySettings::augment_args(run::Args::augment_args(Command::new("run")));
-    let mut files = Vec::new();
-
-    for argument in command.get_arguments().filter(|argument| env::is_path(argument)) {
-        let Some((name, value)) = env::name_of(argument).and_then(|name| variables.get_key_value(name)) else {
-            continue;
-        };
-
-        for path in env::paths_in(argument, value) {
-            check_is_path(name, &path)?;
-            if !is_readable_by_services(&path) {
-                let advice = format!("put the file into {CREDENTIALS}, and write its full path");
-                return Err(Failure::settings(format!(
-                    "{name}: the services cannot read {}; {advice}",
-                    path.display()
-                )));
-            }
-            files.push(path);
-        }
+/// Fails if a restart would end a live deployment's closing, or extend it to another shop.
+async fn check_mode(client: &Client, settings: &RoleSettings, orders: &OrderLocation) -> Result<(), Failure> {
+    let has_run = matches!(store::registered_order_location(client).await, Ok(Some(_)));
+    let has_watched = matches!(store::watch_period(client).await, Ok(Some(_)));
+    if !(has_run || has_watched) || Mode::of(client).await != Ok(Mode::Closing) {
+        return Ok(());
     }
-    Ok(files)
-}
 
-fn is_readable_by_services(path: &Path) -> bool {
-    // systemd provides these files only to a running unit.
-    if path.starts_with("/run/credentials") {
-        return true;
+    if settings.mode.watch {
+        let problem = format!("{} would stop Overdue from closing orders", env::OVERDUE_WATCH);
+        return Err(Failure::settings(format!("{problem}: remove it, or run `overdue watch start`")));
     }
-    let Some(real) = path.canonicalize().ok().filter(|_| path.is_absolute()) else { return false };
 
-    let others_may = |path: &Path, bit: u32| path.metadata().is_ok_and(|metadata| metadata.mode() & bit != 0);
-    let is_public = others_may(&real, 0o004) && real.ancestors().skip(1).all(|folder| others_may(folder, 0o001));
-    let is_hidden = HIDDEN_FOLDERS.iter().any(|folder| path.starts_with(folder) || real.starts_with(folder));
-
-    !is_hidden && (is_public || real.starts_with(CREDENTIALS))
+    let Some((place, address)) = orders.shop_address() else { return Ok(()) };
+    let known = store::registered_service_names(client, ServiceKind::OrderService).await.unwrap_or_default();
+    if has_run && (known.is_empty() || known.contains(&address)) {
+        return Ok(());
+    }
+    Err(Failure::settings(format!(
+        "Overdue is live, and would close orders in {place} at {address} without a watch. Run `overdue watch start` \
+         first. After a trial with a copy of the shop, start with an empty database (docs/server.md#start-again)"
+    )))
 }

@@ -11,9 +11,13 @@ use tokio::process::Command;
 
 use crate::evidence_text;
 use crate::installed::Variables;
+use crate::output::escape;
 
 /// Time that one check may take.
 const CHECK_TIMEOUT: Duration = Duration::from_mins(10);
+
+/// Maximum number of refunds and groups of parked messages that a message names.
+const NAMED_MAX: usize = 10;
 
 /// Units of the ages in findings.
 const TIME_UNITS: [&str; 4] = ["ms", "s", "min", "h"];
@@ -66,10 +70,10 @@ impl Report {
     async fn add_records(&mut self, settings: &Variables) -> Result<(), Finding> {
         let list = ["refunds", "list", "--state=needs_person", "--limit=100000"];
         let refunds: Vec<Refund> = query(&list, settings).await?;
-        self.waiting.extend(refunds.into_iter().map(|refund| refund.refund_no));
+        self.waiting.extend(refunds.iter().map(|refund| format!("refund {}", refund.refund_no)));
 
         let parked: Vec<ParkedGroup> = query(&["parked", "groups"], settings).await?;
-        self.waiting.extend(parked.iter().map(|group| format!("{} {}", group.reason, group.messages)));
+        self.waiting.extend(parked.iter().map(|group| format!("{} parked as {}", group.messages, group.reason)));
 
         let audit: Audit = query(&["audit"], settings).await?;
         for Rule { rule, violations } in audit.checks.iter().filter(|check| check.violations > 0) {
@@ -109,6 +113,12 @@ impl Report {
     pub(super) fn message(&self) -> String {
         let mut paragraphs = vec![self.summary()];
         paragraphs.extend(evidence_text::items(&Finding::summarize(&self.findings)));
+
+        if !self.waiting.is_empty() {
+            let named = self.waiting[..self.waiting.len().min(NAMED_MAX)].join(", ");
+            let others = if self.waiting.len() > NAMED_MAX { ", and others" } else { "" };
+            paragraphs.push(format!("Waiting for an operator: {}{others}", escape(&named)));
+        }
         paragraphs.join("\n\n") + "\n"
     }
 }

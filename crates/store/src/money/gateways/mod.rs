@@ -17,7 +17,9 @@ pub use self::change::{
     OpenTrades, allow_other_account, disown_gateway, forget_gateway, forget_mistaken_account, give_up_gateway,
     open_trades, record_default_trades, set_default_gateway, unrecorded_trades,
 };
-pub use self::register::{GatewayConflict, GatewayEntry, gateway_conflicts, register_gateways};
+pub use self::register::{
+    GatewayConflict, GatewayEntry, gateway_conflicts, lasting_gateway_conflicts, register_gateways,
+};
 use crate::{CircuitTarget, ProcessRow, StoreError, TablePlace, foreign_owner};
 
 /// Name that stands for no gateway.

@@ -81,9 +81,7 @@ pub async fn register_gateways(
         registered.iter().any(|gateway| gateway.name == entry.name && gateway.foreign_owner(&places).is_some())
     };
     for entry in entries.iter().filter(|entry| !entry.is_previous() && !is_foreign(entry)) {
-        let previous = entries.iter().filter(|other| other.is_previous() && gateway_of(&other.name) == entry.name);
-        let previous: Vec<&String> = previous.flat_map(|other| &other.accounts).collect();
-        register(client, entry, &previous, places.first()).await?;
+        register(client, entry, &previous_accounts(entries, &entry.name), places.first()).await?;
     }
     if let Some(name) = default.filter(|name| *name != NONE) {
         let set = "update gateways set is_default = true, default_since = clock_timestamp()
@@ -115,6 +113,31 @@ pub async fn gateway_conflicts(
     default: Option<&str>,
 ) -> Result<Vec<GatewayConflict>, StoreError> {
     Ok(conflicts(&registered_gateways(client).await?, &table_places(client).await?, entries, default))
+}
+
+/// Returns the conflicts that [`register_gateways`] would leave, so that a process could not start. Changes nothing.
+pub async fn lasting_gateway_conflicts(
+    client: &Client,
+    entries: &[GatewayEntry],
+    default: Option<&str>,
+) -> Result<Vec<GatewayConflict>, StoreError> {
+    let rows = client.query("select name from gateways where may_change_until > clock_timestamp()", &[]).await?;
+    let replaceable: Vec<String> = rows.iter().map(|row| row.try_get(0)).collect::<Result<_, _>>()?;
+
+    let mut conflicts = gateway_conflicts(client, entries, default).await?;
+    conflicts.retain(|conflict| match conflict {
+        GatewayConflict::Account { name, registered, .. } => {
+            !replaceable.contains(name) && !previous_accounts(entries, name).contains(&registered)
+        }
+        GatewayConflict::Default { registered, .. } => registered != NONE,
+        GatewayConflict::Copy { .. } => true,
+    });
+    Ok(conflicts)
+}
+
+fn previous_accounts<'a>(entries: &'a [GatewayEntry], gateway: &str) -> Vec<&'a String> {
+    let previous = entries.iter().filter(|entry| entry.is_previous() && gateway_of(&entry.name) == gateway);
+    previous.flat_map(|entry| &entry.accounts).collect()
 }
 
 fn conflicts(

@@ -2,7 +2,6 @@
 
 use clap::{Arg, Command};
 use serde::Serialize;
-use url::Url;
 
 use crate::failure::Failure;
 use crate::installed::{Invocation, Variables};
@@ -83,8 +82,8 @@ fn without_secrets(argument: &Arg, value: &str) -> String {
         return HIDDEN.to_owned();
     }
 
-    match Url::parse(value) {
-        Ok(url) if url.has_host() && value.contains(['@', '?']) => format!("{}://{HIDDEN}", url.scheme()),
+    match value.split_once("://") {
+        Some((scheme, rest)) if rest.contains(['@', '?']) => format!("{scheme}://{HIDDEN}"),
         _ => value.to_owned(),
     }
 }

@@ -1,0 +1,69 @@
+//! Files and sockets that the settings name. Root's checks can open paths that the unit's sandbox hides from the roles.
+
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+
+use clap::{Args as _, Command};
+use url::form_urlencoded;
+
+use super::layout::CREDENTIALS;
+use crate::failure::Failure;
+use crate::installed::Variables;
+use crate::run;
+use crate::settings::{AuthoritySettings, check_is_path, env};
+
+/// Folders that the sandbox hides.
+const HIDDEN_FOLDERS: [&str; 5] = ["/home", "/root", "/run/user", "/tmp", "/var/tmp"];
+
+/// Returns the files that these settings name. Fails if the services could not read one.
+pub(super) fn readable_files(variables: &Variables) -> Result<Vec<PathBuf>, Failure> {
+    let command = AuthoritySettings::augment_args(run::Args::augment_args(Command::new("run")));
+    let mut files = Vec::new();
+
+    for argument in command.get_arguments().filter(|argument| env::is_path(argument)) {
+        let Some((name, value)) = env::name_of(argument).and_then(|name| variables.get_key_value(name)) else {
+            continue;
+        };
+
+        for path in env::paths_in(argument, value) {
+            check_is_path(name, &path)?;
+            check_path(name, &path)?;
+            files.push(path);
+        }
+    }
+    Ok(files)
+}
+
+/// Fails if the services could not open a socket or certificate in the parameters of a URL.
+pub(super) fn check_url(label: &str, url: &str) -> Result<(), Failure> {
+    let (_, parameters) = url.rsplit_once('?').unwrap_or_default();
+    let values = form_urlencoded::parse(parameters.as_bytes()).map(|(_, value)| PathBuf::from(&*value));
+
+    values.filter(|path| path.is_absolute() && path.exists()).try_for_each(|path| check_path(label, &path))
+}
+
+fn check_path(label: &str, path: &Path) -> Result<(), Failure> {
+    if is_readable_by_services(path) {
+        return Ok(());
+    }
+
+    let advice = match path.exists() && !path.is_file() {
+        true => "connect to 127.0.0.1 instead of a socket".to_owned(),
+        false => format!("put the file into {CREDENTIALS}, and write its full path"),
+    };
+    Err(Failure::settings(format!("{label}: the services cannot read {}; {advice}", path.display())))
+}
+
+fn is_readable_by_services(path: &Path) -> bool {
+    // systemd provides these files only to a running unit.
+    if path.starts_with("/run/credentials") {
+        return true;
+    }
+    let Some(real) = path.canonicalize().ok().filter(|_| path.is_absolute()) else { return false };
+
+    let others_may = |path: &Path, bit: u32| path.metadata().is_ok_and(|metadata| metadata.mode() & bit != 0);
+    let is_public = others_may(&real, 0o004) && real.ancestors().skip(1).all(|folder| others_may(folder, 0o001));
+    let is_hidden = HIDDEN_FOLDERS.iter().any(|folder| path.starts_with(folder) || real.starts_with(folder));
+
+    !is_hidden && (is_public || real.starts_with(CREDENTIALS))
+}
