@@ -2,8 +2,8 @@
 #   database-url    required: postgres://user:password@host/database?sslmode=verify-full&sslrootcert=system
 #   amqp-url        required: amqps://user:password@host/vhost
 #   api-token       required for the role api: 16 bytes or more
-# If you add other keys, such as the secret of an order service, name their files in `settings`. Do the same for the URL of
-# RabbitMQ's management API: without it there are no queue metrics, and the alerts on queues cannot fire.
+# If you add other keys, such as the secret of an order service, name their files in `settings`. Do the same for
+# the URL of RabbitMQ's management API: without it there are no queue metrics, and the alerts on queues cannot fire.
 #   OVERDUE_MANAGEMENT_URL_FILE: /run/secrets/overdue/management-url
 existingSecret: overdue
 

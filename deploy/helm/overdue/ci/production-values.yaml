@@ -1,5 +1,6 @@
-# Uses most values: every role runs with its own database user and broker user, and the Prometheus Operator monitors them. Each role's
-# Secret has the keys `database-url` and `amqp-url`. The API's Secret also has `api-token`, and the console's also `management-url`.
+# Uses most values: every role runs with its own database user and broker user, and the Prometheus Operator
+# monitors them. Each role's Secret has the keys `database-url` and `amqp-url`. The API's Secret also has
+# `api-token`, and the console's also `management-url`.
 existingSecret: overdue
 image: { repository: registry.example.com/shop/overdue, digest: "sha256:0000000000000000000000000000000000000000000000000000000000000000" }
 imagePullSecrets: [{ name: registry }]

@@ -1,4 +1,5 @@
-{{- /* The jobs run, one after the other, before any object of the release changes. A rollback only runs `migrate`, so it needs no broker. */}}
+{{- /* The jobs run, one after the other, before any object of the release changes.
+A rollback only runs `migrate`, so it needs no broker. */}}
 {{- $jobs := list
   (dict "name" "migrate" "weight" "-2" "hook" "pre-install,pre-upgrade,pre-rollback" "of" .Values.migrate
         "args" (.Values.migrate.roles | ternary (list "migrate" "--roles") (list "migrate")))
