@@ -88,7 +88,7 @@ test-schedules: build ## close ten thousand orders with random payments at sever
 test-console: build ## test the console with a million orders and sixty tabs; renew the pictures in docs/console/
 	OVERDUE_TEST_CONSOLE=all scripts/test-all console
 
-test-deploy: package build ## build, check and run image, chart, units and packages (an hour with the builds; needs root)
+test-deploy: package build ## build, check and run image, chart, units and packages (over an hour; needs root)
 	OVERDUE_TEST_DEPLOY=all scripts/test-all deploy
 
 test-failover: build ## lose a primary, RabbitMQ nodes and all data while orders arrive; print what it cost

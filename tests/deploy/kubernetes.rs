@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::process::Stdio;
 
 use serde_json::Value;
-use tests::{NO_GATEWAYS, Process, read, repository};
+use tests::{ISOLATION, Process, read, repository};
 use tokio::io::AsyncWriteExt as _;
 
 use crate::tools::{succeeds, tool};
@@ -42,7 +42,7 @@ pub(crate) async fn chart(values: &'static str) -> String {
             let arguments: Vec<&str> =
                 container["args"].as_array().expect("arguments").iter().filter_map(Value::as_str).collect();
             let mut command = overdue();
-            command.args(&arguments).env_clear().envs(NO_GATEWAYS);
+            command.args(&arguments).env_clear().envs(ISOLATION);
             for variable in container["env"].as_array().into_iter().flatten() {
                 let [variable, value] = ["name", "value"].map(|key| variable[key].as_str().expect("a text"));
                 assert!(settings.contains(variable), "{name} sets {variable}, which the program does not know");

@@ -9,6 +9,7 @@ mod image;
 mod kubernetes;
 mod package;
 mod release;
+mod setup;
 mod systemd;
 mod tools;
 
@@ -38,9 +39,13 @@ const ALWAYS: [Check; 14] = [
     ("release workflow", || Box::pin(release::workflow())),
 ];
 
-const RELEASED: [Check; 6] = [
+const RELEASED: [Check; 10] = [
     ("program", || Box::pin(package::program())),
     ("Debian package", || Box::pin(package::debian())),
+    ("setup, five commands", || Box::pin(setup::five_commands())),
+    ("setup, interrupted", || Box::pin(setup::interrupted())),
+    ("setup, shared servers", || Box::pin(setup::shared_servers())),
+    ("setup, upgrade", || Box::pin(setup::upgrade())),
     ("systemd sandbox", || Box::pin(systemd::sandbox())),
     ("archive, licences, bill of materials", || Box::pin(package::archive())),
     ("image", || Box::pin(image::built_and_run())),

@@ -13,7 +13,7 @@ fn packaged(name: &str) -> PathBuf {
 }
 
 /// The one file there that ends like this.
-fn the_one(ending: &str) -> PathBuf {
+pub(crate) fn the_one(ending: &str) -> PathBuf {
     let files = std::fs::read_dir(packaged("")).expect("`make package` has run").flatten().map(|entry| entry.path());
     let found: Vec<PathBuf> = files.filter(|path| path.to_string_lossy().ends_with(ending)).collect();
     assert_eq!(found.len(), 1, "{ending}: {found:?}");

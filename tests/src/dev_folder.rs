@@ -9,7 +9,7 @@ use local::{Profile, Servers};
 use tempfile::TempDir;
 use tokio::process::Command;
 
-use crate::{NO_GATEWAYS, Process, binary, env, eventually_within};
+use crate::{ISOLATION, Process, binary, env, eventually_within};
 
 /// A new RabbitMQ and PostgreSQL can take over a minute to start on a busy machine.
 const START_TIME_MAX: Duration = Duration::from_mins(4);
@@ -83,7 +83,7 @@ impl DevFolder {
             command.env_remove(name);
         }
 
-        command.current_dir(self.path()).envs(NO_GATEWAYS).kill_on_drop(true);
+        command.current_dir(self.path()).envs(ISOLATION).kill_on_drop(true);
         command
     }
 }

@@ -43,7 +43,7 @@ pub use gateway::{
 };
 pub use mysql_server::{MySqlKind, MySqlServer, free_port};
 pub use pgbouncer::PgBouncer;
-pub use process::{NO_GATEWAYS, Process, binary, script};
+pub use process::{ISOLATION, Process, binary, script};
 pub use proxy::Proxy;
 pub use receiver::{Received, Receiver, Reply};
 pub use repository::{read, repository, shop_file_text, shop_tables, sql_files};

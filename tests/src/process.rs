@@ -15,8 +15,9 @@ pub struct Process {
     log: PathBuf,
 }
 
-/// Settings with which a program calls no real gateway. Nothing listens there.
-pub const NO_GATEWAYS: [(&str, &str); 3] = [
+/// Settings with which a program calls no real gateway, and ignores a deployment on the developer's machine.
+pub const ISOLATION: [(&str, &str); 4] = [
+    ("OVERDUE_SETTINGS_DIR", "/nonexistent"),
     ("OVERDUE_STRIPE_BASE_URL", "http://127.0.0.1:9"),
     ("OVERDUE_WECHAT_BASE_URL", "http://127.0.0.1:9"),
     ("OVERDUE_ALIPAY_BASE_URL", "http://127.0.0.1:9"),

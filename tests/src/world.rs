@@ -22,7 +22,7 @@ use worker::{
     Gateways, Notifications, OutcomeKind, PipelineSettings, Refunder, SharedStore, SharedTimers, Worker, WorkerMetrics,
 };
 
-use crate::process::{NO_GATEWAYS, binary};
+use crate::process::{ISOLATION, binary};
 use crate::provision::{
     create_database, delete_database, delete_vhost, execute, new_name, new_vhost, prepare_broker, prepare_servers,
 };
@@ -306,7 +306,7 @@ impl World {
             .env("OVERDUE_AMQP_URL", &self.amqp_url)
             .env("OVERDUE_PAYMENT_TIMEOUTS", &self.timeouts)
             .env("OVERDUE_SHARDS", self.lanes.shards().count().to_string())
-            .envs(NO_GATEWAYS)
+            .envs(ISOLATION)
             .kill_on_drop(true);
         command
     }

@@ -113,7 +113,7 @@ impl Shop {
             .args(arguments.iter().map(|argument| on_host(argument.as_ref())))
             .env_clear()
             .envs(container.environment.iter().map(|(name, value)| (name, on_host(value))))
-            .envs(tests::NO_GATEWAYS)
+            .envs(tests::ISOLATION)
             .env("OVERDUE_WECHAT_BASE_URL", self.gateway.tls_url())
             .env("OVERDUE_WECHAT_MIN_CLOSE_AGE", "0s")
             .env("OVERDUE_CA_FILE", self.gateway.keys().ca_file())

@@ -1,0 +1,59 @@
+//! A setup that is killed again and again, each time a little later.
+
+use super::machine::{Machine, documented};
+use super::mall;
+
+/// Kills setup and its child processes when it prints a step for the first time. Ends when a run has no new step.
+const KILL_AT_EACH_STEP: &str = r#"set -m; umask 077; touch seen; mkfifo steps
+    while [ "$(wc -l <seen)" != "$known" ]; do
+        known=$(wc -l <seen)
+        overdue setup --shop-file shop.toml >steps &
+        while read -r line; do
+            if [[ $line == '- '* ]] && ! grep -qxFe "$line" seen; then
+                kill -KILL -- -$!
+                echo "$line" >>seen
+                break
+            fi
+        done <steps
+        wait $! || [ $? = 137 ]
+    done"#;
+
+pub(crate) async fn interrupted() -> String {
+    let mut machine = Machine::boot().await;
+    mall::install(&machine, "examples/shops/mall.toml").await;
+    machine.run(mall::WITHOUT_GATEWAY).await;
+    machine.run("apt install ./overdue_new.deb postgresql rabbitmq-server").await;
+
+    machine.run(KILL_AT_EACH_STEP).await;
+    let steps = machine.run("cat seen").await;
+    for step in ["create the database overdue", "RabbitMQ user", "migrate", "watch start", "enable and restart"] {
+        assert!(steps.contains(step), "not killed at {step}:\n{steps}");
+    }
+
+    let printed = machine.run("overdue setup").await;
+    assert!(printed.contains("Nothing needed to change") && printed.contains(" watching."), "{printed}");
+    machine.run("curl -fsL -u admin:$(cat /etc/overdue/logins/console-password) 127.0.0.1:8470/console").await;
+
+    machine.run("overdue go-live --force").await;
+    mall::order(&machine, 1).await;
+    machine.reboot().await;
+    mall::orders_close(&machine).await;
+
+    backup_is_restored_on_new_servers(&machine).await;
+    machine.prints(&documented("Start again"), " watching.").await;
+    format!("killed at {} steps, and completed as a watch; reboot; restore", steps.lines().count())
+}
+
+async fn backup_is_restored_on_new_servers(machine: &Machine) {
+    machine.run(&documented("Back up")).await;
+
+    let lose_all = "systemctl stop 'overdue@*'
+        rm -r /etc/overdue /var/lib/overdue
+        version=$(ls /etc/postgresql)
+        pg_dropcluster --stop $version main; pg_createcluster --start $version main
+        rabbitmqctl stop_app; rabbitmqctl reset; rabbitmqctl start_app";
+    machine.run(lose_all).await;
+
+    machine.prints(&documented("Restore"), " live.").await;
+    machine.prints("overdue order show 1", "closed").await;
+}

@@ -1,0 +1,141 @@
+//! Commands use the settings that are installed on the machine, unless they are given others.
+
+use std::collections::BTreeMap;
+use std::process::Output;
+
+use serde_json::Value;
+use tempfile::TempDir;
+use tests::{World, binary, repository};
+use tokio::process::Command;
+
+/// Folder in the place of /etc/overdue.
+struct Installation(TempDir);
+
+impl Installation {
+    fn new(settings: &str, database_url: &str) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        std::fs::create_dir(folder.path().join("credentials")).unwrap();
+        std::fs::write(folder.path().join("credentials/database-url"), database_url).unwrap();
+        std::fs::write(folder.path().join("overdue.env"), settings).unwrap();
+        Self(folder)
+    }
+
+    fn without_server(settings: &str) -> Self {
+        Self::new(settings, "postgres://overdue@127.0.0.1:1/overdue")
+    }
+
+    async fn run(&self, arguments: &[&str], variables: &[(&str, &str)]) -> Output {
+        let mut command = Command::new(binary());
+        command.env_clear().env("OVERDUE_SETTINGS_DIR", self.0.path()).envs(variables.iter().copied());
+        command.args(arguments).current_dir(repository("")).output().await.unwrap()
+    }
+
+    async fn text(&self, arguments: &[&str], variables: &[(&str, &str)]) -> String {
+        let output = self.run(arguments, variables).await;
+        String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
+    }
+
+    /// Returns `VALUE from SOURCE` per setting.
+    async fn settings(&self, flags: &[&str], variables: &[(&str, &str)]) -> BTreeMap<String, String> {
+        let json = self.text(&[&["settings", "--json"], flags].concat(), variables).await;
+        let rows: Vec<BTreeMap<String, String>> =
+            serde_json::from_str(&json.replace(self.0.path().to_str().unwrap(), "installed")).unwrap();
+        rows.iter().map(|row| (row["name"].clone(), format!("{} from {}", row["value"], row["source"]))).collect()
+    }
+}
+
+#[tokio::test]
+async fn a_command_without_settings_uses_the_installed_ones() {
+    let world = World::without_broker().await;
+    let installation = Installation::new("OVERDUE_KEEP_ORDERS=90days\nOVERDUE_LOG=\"''\"", &world.database_url);
+
+    let audit = installation.run(&["audit", "--json"], &[("OVERDUE_DATABASE_URL", "")]).await;
+    assert_eq!(serde_json::from_slice::<Value>(&audit.stdout).unwrap()["clean"], true);
+
+    let pruned = installation.run(&["prune", "--dry-run"], &[]).await;
+    assert!(pruned.status.success(), "{pruned:?}");
+    world.close().await;
+}
+
+#[tokio::test]
+async fn flags_win_over_variables_and_those_over_installed_settings() {
+    let installation = Installation::without_server(
+        "OVERDUE_SHARDS=2\nOVERDUE_PIPELINES=2\nOVERDUE_SWEEP_EVERY=2s\nOVERDUE_API_TOKEN_FILE=/etc/hostname",
+    );
+    let variables = [("OVERDUE_SHARDS", "3"), ("OVERDUE_PIPELINES", "3"), ("OVERDUE_API_TOKEN", "secret")];
+    let settings = installation.settings(&["--shards=4", "--all"], &variables).await;
+
+    assert_eq!(settings["OVERDUE_SHARDS"], "4 from flag");
+    assert_eq!(settings["OVERDUE_PIPELINES"], "3 from variable");
+    assert_eq!(settings["OVERDUE_SWEEP_EVERY"], "2s from installed");
+    assert_eq!(settings["OVERDUE_SWEEP_GRACE"], "1m from default");
+    assert!(!settings.contains_key("OVERDUE_API_TOKEN_FILE"), "a secret replaces its file");
+}
+
+#[tokio::test]
+async fn a_command_that_names_a_server_or_a_shop_gets_no_installed_setting() {
+    let installation = Installation::without_server("OVERDUE_STRIPE_KEY=sk_live_production");
+
+    for settings in [
+        installation.settings(&["--shop-file=staging.toml"], &[]).await,
+        installation.settings(&[], &[("OVERDUE_SHOP_DATABASE_URL", "mysql://127.0.0.1/staging")]).await,
+        installation.settings(&["--database-url-file=staging"], &[]).await,
+        installation.settings(&[], &[("OVERDUE_DATABASE_URL", "postgres://127.0.0.1/staging")]).await,
+        installation.settings(&[], &[("OVERDUE_AMQP_URL_FILE", "staging")]).await,
+    ] {
+        assert!(!settings.values().any(|setting| setting.ends_with("from installed")), "{settings:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_command_without_servers_is_complete_with_any_setting() {
+    let installation = Installation::without_server("OVERDUE_PAYMENT_TIMEOUTS=47m");
+
+    assert!(installation.text(&["topology", "export"], &[("OVERDUE_LOG", "warn")]).await.contains("delay.47m"));
+    let own = installation.text(&["topology", "export", "--shards=2"], &[]).await;
+    assert!(own.contains("delay.30m.1") && !own.contains("delay.47m"));
+}
+
+#[tokio::test]
+async fn only_a_copy_of_the_installed_shop_file_gets_its_settings() {
+    let installation =
+        Installation::without_server("OVERDUE_SHOP_FILE=Cargo.toml\nOVERDUE_SHOP_DATABASE_URL=installed://shop");
+    let copy = installation.0.path().join("copy.toml");
+    std::fs::copy(repository("Cargo.toml"), &copy).unwrap();
+
+    for (file, uses_url) in [(copy.to_str().unwrap(), true), ("deny.toml", false)] {
+        for arguments in [["shop", "check", file], ["doctor", "--shop-file", file]] {
+            let error = installation.text(&arguments, &[]).await;
+            assert_eq!(error.contains("OVERDUE_SHOP_DATABASE_URL: the URL must"), uses_url, "{arguments:?}: {error}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn demo_and_dev_ignore_the_installed_deployment() {
+    let installation = Installation::without_server("OVERDUE_STATEMENT_TIMEOUT=invalid");
+    let data = installation.0.path().join("data");
+
+    for arguments in [&["demo"][..], &["dev", "--data-dir", data.to_str().unwrap()]] {
+        let error = installation.text(arguments, &[("OVERDUE_PG_BIN", "/nowhere")]).await;
+        assert!(error.contains("/nowhere") && !error.contains("OVERDUE_STATEMENT_TIMEOUT"), "{error}");
+    }
+}
+
+#[tokio::test]
+async fn secrets_are_hidden_and_mistakes_are_named() {
+    let installation = Installation::without_server(
+        "OVERDUE_AMQP_URL=amqp://user:hunter2@broker
+         OVERDUE_PREVIOUS_STRIPE_KEY=hunter2
+         OVERDUE_API_TOKEN_FILE=hunter2
+         OVERDUE_SHOP_URL=https://user:hunter2@shop:no-port
+         OVERDUE_OTLP_ENDPOINT=https://collector/?key=hunter2
+         OVERDUE_STRIP_KEY=hunter2
+         export OVERDUE_SHOP_SECRET=hunter2",
+    );
+
+    let printed = installation.text(&["settings"], &[]).await;
+    assert_eq!(printed.matches("(hidden").count(), 5, "{printed}");
+    assert!(printed.contains("OVERDUE_STRIP_KEY is installed, but has no effect") && printed.contains("line 7"));
+    assert!(!printed.contains("hunter2"), "{printed}");
+}
