@@ -68,7 +68,9 @@ pub(crate) async fn program() -> String {
     assert!(sections.contains(".symtab"), "backtraces name functions");
     let bytes = std::fs::read(&program).expect("the program");
     let root = repository("");
-    for secret in [root.to_str().map(str::to_owned), std::env::var("HOME").ok()].into_iter().flatten() {
+    // The home folder alone proves nothing, because `overdue setup` names /root as a folder that its units cannot see.
+    let toolchain = ["CARGO_HOME", "RUSTUP_HOME"].map(|name| std::env::var(name).ok());
+    for secret in toolchain.into_iter().flatten().chain([root.display().to_string()]) {
         let path = format!("{}/", secret.trim_end_matches('/'));
         assert!(!bytes.windows(path.len()).any(|part| part == path.as_bytes()), "{path} stands in the program");
     }
