@@ -287,6 +287,14 @@ async fn expire_refund_claims(world: &World) {
     world.execute(expire).await;
 }
 
+/// Keeps the pause between queries for ended orders at its minimum. It grows with a payment's age, so on a slow machine
+/// a few faults in a row would delay a trade for minutes.
+async fn shorten_query_pauses(world: &World) {
+    let shorten = "create or replace function overdue_next_query(begun_at timestamptz) returns timestamptz
+                   language sql as $$ select clock_timestamp() + interval '5 seconds' $$";
+    world.execute(shorten).await;
+}
+
 /// Writes the orders as a shop would, and opens their trades.
 async fn play(world: &World, simulators: &Simulators, schedules: &[Schedule]) {
     let count = schedules.len();
@@ -605,6 +613,7 @@ async fn run_schedules(versions: Versions, has_stripe: bool) {
     let simulators = Arc::new(Simulators { wechat: simulator().await, http: simulator().await, versions });
     let world = Arc::new(World::new().await);
     world.stock("tea", 1_000_000).await;
+    shorten_query_pauses(&world).await;
     play(&world, &simulators, &schedules).await;
     assert!(world.overdue(&["late-payments", "accept"]).await.status.success());
     // Nothing is to be parked: whatever is drawn comes to an end by itself.
